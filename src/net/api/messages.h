@@ -4,6 +4,7 @@
 #define CONCLAVE_NET_API_MESSAGES_H
 
 #include "conclave/admin.pb-c.h"
+#include "conclave/backup_api.pb-c.h"
 #include "conclave/batch_api.pb-c.h"
 #include "conclave/catalog.pb-c.h"
 #include "conclave/images.pb-c.h"
@@ -12,6 +13,7 @@
 #include "conclave/maintenance.pb-c.h"
 #include "conclave/output.pb-c.h"
 #include "conclave/point_api.pb-c.h"
+#include "conclave/recovery_api.pb-c.h"
 #include "conclave/roles.pb-c.h"
 #include "conclave/secrets.pb-c.h"
 #include "conclave/stacks.pb-c.h"

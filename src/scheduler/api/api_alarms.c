@@ -15,6 +15,8 @@
 #include "scheduler/node/keyring.h"
 #include "scheduler/node/region.h"
 #include "scheduler/notify/notifier.h"
+#include "scheduler/reader/backups/backup_alarms.h"
+#include "scheduler/reader/backups/backup_rows.h"
 #include "scheduler/state/join_tokens.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/principals.h"
@@ -98,6 +100,7 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     planning_alarms(parts->planning, ret);
     if (parts->lead->current) volume_alarms(parts->lead->state, ret);
     if (parts->lead->current) point_alarms(parts->lead->state, clock_wall_ms(), ret);
+    if (parts->lead->current) backup_alarms(parts->lead->state, clock_wall_ms(), ret);
     if (parts->lead->current) alarms_of_join_tokens(parts->lead->state, ret);
     notifier_alarms(parts->notifier, ret);
     if (parts->lead->current && state_principals_unconfirmed(parts->lead->state))
@@ -132,6 +135,14 @@ static void level_note(const struct call *call, Conclave__Admin__Status *ret) {
     note_add(call->arena, ret, text);
 }
 
+static void backup_note(const struct call *call, Conclave__Admin__Status *ret) {
+    const struct state *state = call->lead->state;
+    if (state_is_rehearsal(state))
+        note_add(call->arena, ret, "this cluster is a rehearsal, so it writes no backups and sends no alerts");
+    else if (state_keeps_points(state) && !state_backup_target(state))
+        note_add(call->arena, ret, BACKUPS_OFF_TEXT);
+}
+
 static void notes_collect(const struct call *call, Conclave__Admin__Status *ret) {
     const struct config_record *config = state_config(call->lead->state);
     char text[NETWORKS_BYTES + 100];
@@ -146,6 +157,7 @@ static void notes_collect(const struct call *call, Conclave__Admin__Status *ret)
         note_add(call->arena, ret,
                  "agents share a certificate, so they can impersonate each other and cannot be revoked");
     level_note(call, ret);
+    backup_note(call, ret);
 }
 
 int api_alarms(const struct call *call, Conclave__Admin__Status *ret) {

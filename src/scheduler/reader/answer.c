@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "scheduler/frameworks/events.h"
+#include "scheduler/reader/backups/backup_rows.h"
 #include "scheduler/reader/services/app_rows.h"
 #include "scheduler/reader/batches/answers.h"
 #include "scheduler/reader/demand.h"
@@ -143,6 +144,8 @@ static const struct {
     [QUESTION_MACHINES] = {machines_write, SOFT_AGENTS, NULL},
     [QUESTION_VOLUMES] = {volumes_write, 0, NULL},
     [QUESTION_POINTS] = {points_write, 0, NULL},
+    [QUESTION_BACKUPS] = {backups_write, 0, NULL},
+    [QUESTION_BACKUP_STATUS] = {backup_status_write, 0, NULL},
     [QUESTION_SURVIVAL] = {survival_write, SOFT_AGENTS | SOFT_MEMBERS, NULL},
     [QUESTION_STACKS] = {stacks_write, SOFT_AGENTS | SOFT_MEMBERS, NULL},
     [QUESTION_RESERVATIONS] = {reservations_write, 0, NULL},

@@ -7,6 +7,7 @@
 #include "scheduler/frameworks/events.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/reader/proxy/routing.h"
+#include "scheduler/state/backups/backups.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/points/points.h"
 #include "services/spec/spec_failover.h"
@@ -271,6 +272,14 @@ static bool shows_stocks(const struct question *q) {
     return q->kind == QUESTION_STATE || q->kind == QUESTION_SUMMARY || q->kind == QUESTION_SLAVES;
 }
 
+static bool backups_are_short(const struct state *state) {
+    const struct backup_target *target = state_backup_target(state);
+    uint64_t rows = state_volume_count(state) + state_service_count(state);
+    for (const struct cluster_backup *b = NULL; rows <= SHORT_ROWS && (b = cluster_backup_after(state, b));)
+        rows++;
+    return rows <= SHORT_ROWS && (!target || target->snapshots <= SHORT_PASSED / COMPARED);
+}
+
 bool question_is_short(const struct question *q, const struct state *state) {
     struct state_counts counts;
     state_counts(state, &counts);
@@ -325,6 +334,9 @@ bool question_is_short(const struct question *q, const struct state *state) {
         break;
     case QUESTION_POINTS:
         return points_are_short(q, state);
+    case QUESTION_BACKUPS:
+    case QUESTION_BACKUP_STATUS:
+        return backups_are_short(state);
     case QUESTION_SURVIVAL:
         return survival_is_short(state, agents, tasks);
     case QUESTION_RESERVATIONS:

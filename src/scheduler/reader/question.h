@@ -29,6 +29,8 @@ enum question_kind {                           /* Mesos' first: their plain form
                      QUESTION_MACHINES,        /* GET /conclave/v1/machines */
                      QUESTION_VOLUMES,         /* GET /conclave/v1/volumes */
                      QUESTION_POINTS,          /* GET /conclave/v1/restore-points */
+                     QUESTION_BACKUPS,         /* GET /conclave/v1/backups */
+                     QUESTION_BACKUP_STATUS,   /* GET /conclave/v1/backups/status */
                      QUESTION_SURVIVAL,        /* GET /conclave/v1/survival */
                      QUESTION_STACKS,          /* GET /conclave/v1/stacks */
                      QUESTION_RESERVATIONS,    /* GET /conclave/v1/reservations */

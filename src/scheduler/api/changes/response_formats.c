@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/err_cause.h"
+#include "conclave/backup_api.pb-c.h"
 #include "net/api/messages.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/node/members.h"
@@ -58,6 +59,12 @@ void ticket_response_complete(const Conclave__Log__ChangeResult *result, struct 
                               ProtobufCMessage *message) {
     (void)arena;
     ((Conclave__Stacks__Ticket *)message)->ticket = result->number;
+}
+
+void backup_run_response_complete(const Conclave__Log__ChangeResult *result, struct arena *arena,
+                                  ProtobufCMessage *message) {
+    (void)arena;
+    ((Conclave__BackupApi__Started *)message)->run = result->number;
 }
 
 /* Appends a second object to the draft, and joins the two by replacing its opening brace. */

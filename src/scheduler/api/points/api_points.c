@@ -73,6 +73,20 @@ void serve_create_volume_snapshot(struct call *call) {
         obstacle_reply(call, &obstacle);
 }
 
+/* Returns false after an error response. */
+static bool home_select(const struct call *call, const struct point *point, const char *machine,
+                        Conclave__Log__VolumeRestore *ret) {
+    if (!point_is_backup(point)) {
+        call_reply_text(call, 400, "machine: only a backup can be restored on a machine of your choice");
+        return false;
+    }
+    const struct agent *agent = call_machine(call, machine);
+    if (!agent) return false;
+    ret->has_agent = true;
+    ret->agent = agent->number;
+    return true;
+}
+
 void serve_restore_volume(struct call *call) {
     const struct state *state = call->lead->state;
     const struct point *point = call_point(call);
@@ -86,8 +100,14 @@ void serve_restore_volume(struct call *call) {
     restore.has_volume = body->has_volume;
     restore.volume = body->volume;
     restore.new_name = body->name;
-    if (!data_plan_of_restore(state, &restore, &plan))
+    if (body->machine && !home_select(call, point, body->machine, &restore)) return;
+    if (!data_plan_of_restore(state, &restore, &plan)) {
         obstacle_reply(call, &plan.obstacle);
-    else if (!body->name || volume_target_check(call, point_agent(state, point), point->role))
+        return;
+    }
+    /* A removed volume may return to the machine that still stores its data, even if that is now reserved. */
+    const struct data_item *item = &plan.items[0];
+    bool adds_data = !item->volume && (body->name || point_is_backup(point));
+    if (!adds_data || volume_target_check(call, item->home, point->role))
         job_propose(call, COMMAND_OF(volume_restore, &restore), restore.job);
 }

@@ -5,6 +5,7 @@
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/points/point_calls.h"
+#include "scheduler/state/backups/backups.h"
 #include "scheduler/state/points/protections.h"
 
 static void row_write(struct json_writer *w, const struct protection *p) {
@@ -40,6 +41,7 @@ void serve_list_volume_protections(struct call *call) {
         if (!strcmp(p->role, role)) row_write(&w, p);
     json_end_array(&w);
     reflink_agents_write(&w, call);
+    if (state_backup_target(call->lead->state)) member_bool(&w, "by_default", true);
     json_end_object(&w);
     call_reply_json(call, &body);
     buf_done(&body);

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "scheduler/api/volumes/alarm_quota.h"
+#include "base/alarm_quota.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
 #include "scheduler/state/points/data_plan.h"
 #include "scheduler/state/points/protections.h"
@@ -27,7 +27,7 @@ static void failure_alarm(const struct state *state, const struct volume *v, con
 
 static void volumes_check(const struct state *state, uint64_t wall_ms, struct alarms *ret) {
     struct alarm_quota failed = {0}, late = {0}, incomplete = {0};
-    bool has_protections = state_protection_next(state, 0) != NULL;
+    bool has_protections = state_protects_volumes(state);
     for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));) {
         if (!volume_current(v)) continue;
         if (v->incomplete && !v->restore_job && alarm_quota_take(&incomplete, v->role)) {

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
+#include "base/alarm_quota.h"
 #include "base/check.h"
-#include "scheduler/api/volumes/alarm_quota.h"
 #include "scheduler/reader/volumes/replica_reasons.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
 #include "scheduler/state/constraints.h"

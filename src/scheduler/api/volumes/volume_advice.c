@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "scheduler/api/volumes/alarm_quota.h"
+#include "base/alarm_quota.h"
 #include "scheduler/api/volumes/replica_advice.h"
 #include "scheduler/api/volumes/volume_users.h"
 #include "scheduler/planner/sharing.h"

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "scheduler/reader/backups/backup_rows.h"
 #include "scheduler/reader/services/copy_rows.h"
 #include "scheduler/reader/demand.h"
 #include "scheduler/reader/services/diagnosis.h"
@@ -431,6 +432,7 @@ void service_metrics_write(struct json_writer *w, const struct question *q, cons
     failover_metrics_write(w, view, &l);
     volume_metrics_write(w, view);
     point_metrics_write(w, view);
+    backup_metrics_write(w, view);
     demand_metrics_write(w, q, view);
     role_metrics_write(w, view);
     listing_done(&l);

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/reader/survival/outage.h"
 
+#include "base/clock.h"
 #include "scheduler/reader/survival/file_advice.h"
+#include "scheduler/state/backups/backups.h"
 #include "scheduler/state/services/cold_start.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/volumes/replicas.h"
 
+#define HOUR_MS     3600000
 #define TEXT_BYTES  1024
 #define WHY(...)    (void)buf_printf(&s->why, __VA_ARGS__)
 #define REMEDY(...) (void)buf_printf(&s->remedy, __VA_ARGS__)
@@ -70,6 +73,18 @@ static void conversion_advise(struct saying *s, const struct volume *v) {
         REMEDY("Run conclave restart %s to convert the volume.", s->o->service->name);
 }
 
+static void backup_say(struct saying *s, const struct volume *v) {
+    if (!state_backup_target(s->state) || volume_is_path(v)) return;
+    const struct point *backup = volume_backup(s->state, v);
+    if (!backup) {
+        WHY(" The volume has no backup.");
+        return;
+    }
+    uint64_t now_ms = clock_wall_ms(), age_ms = now_ms > backup->wall_ms ? now_ms - backup->wall_ms : 0;
+    WHY(" Its backup is less than %" PRIu64 " h old, and conclave backup restore --missing would recover it.",
+        age_ms / HOUR_MS + 1);
+}
+
 static void plain_say(struct saying *s, const struct volume *v) {
     const struct spec_mount *mount = policy_mount(policy_of(s), v->name);
     const char *relation = mount ? "The service needs" : "The service is tied to";
@@ -93,6 +108,7 @@ static void home_say(struct saying *s, const struct volume *v) {
     }
     if (!volume_replicated(v)) {
         plain_say(s, v);
+        backup_say(s, v);
         return;
     }
     const struct agent *secondary = volume_secondary(s->state, v);

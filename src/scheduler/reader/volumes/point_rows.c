@@ -22,6 +22,7 @@ uint64_t point_id_parse(const char *text) {
 
 const char *point_kind_word(const struct point *point) {
     if (point->kind == POINT_KIND(SNAPSHOT)) return "snapshot";
+    if (point_is_backup(point)) return "backup";
     return point->kind == POINT_KIND(TRASH) ? "trash" : "replaced";
 }
 
@@ -42,6 +43,7 @@ static const char *cause_word(const struct point *point) {
 static const char *state_word(const struct point *point, const struct agent *agent) {
     if (point->removing) return "removing";
     if (point->damaged) return "damaged";
+    if (point_is_backup(point)) return "available";
     return agent && agent->status == AGENT_ACTIVE ? "available" : "unreachable";
 }
 
@@ -62,7 +64,7 @@ static void row_write(struct json_writer *w, const struct view *view, const stru
     member_string(w, "machine", agent ? agent->hostname : point->machine);
     if (agent) member_string(w, "agent_id", agent->id);
     if (point->measured) member_u64(w, "bytes", point->bytes);
-    if (point->measured) member_u64(w, "own_bytes", point->own_bytes);
+    if (point->measured && !point_is_backup(point)) member_u64(w, "own_bytes", point->own_bytes);
     if (point->kind == POINT_KIND(SNAPSHOT)) member_u64(w, "pause_us", point->pause_us);
     if (*point->stack) member_string(w, "stack", point->stack);
     if (point->revision) member_u64(w, "revision", point->revision);
@@ -126,7 +128,7 @@ static unsigned gauges_measure(const struct state *state, const struct point *fi
     uint64_t now_ms = clock_wall_ms();
     for (const struct point *p = first; p; p = point_of_name_after(state, p->role, p->name, p)) {
         ret[GAUGE_COUNT] += point_is_usable(p);
-        ret[GAUGE_DISK] += (double)p->own_bytes;
+        if (!point_is_backup(p)) ret[GAUGE_DISK] += (double)p->own_bytes;
         if (p->kind == POINT_KIND(SNAPSHOT) && point_is_usable(p) && (!newest || point_is_newer(p, newest))) newest = p;
     }
     if (!newest) return GAUGE_AGE;

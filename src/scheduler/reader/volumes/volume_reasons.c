@@ -8,6 +8,7 @@
 #include "scheduler/planner/failback.h"
 #include "scheduler/reader/misfits.h"
 #include "scheduler/reader/volumes/replica_reasons.h"
+#include "scheduler/state/backups/backups.h"
 #include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/services/displaced.h"
 
@@ -83,8 +84,10 @@ static bool kept_say(const struct state *state, const struct volume *v, struct b
     if (volume_replicated(v) && (v->unconfirmed || (!volume_broken(v) && !volume_split_from(v))))
         return replica_say(state, v, ret);
     if (!agent || agent_given_up(agent)) {
-        SAY("Copies cannot start because the volume's machine was marked as gone. Run conclave volume abandon to start "
-            "them with an empty volume.");
+        SAY("Copies cannot start because the volume's machine was marked as gone. Run %sconclave volume abandon to "
+            "start "
+            "them with an empty volume.",
+            volume_backup(state, v) ? "conclave backup restore --missing to recover the data, or " : "");
     } else if (agent->status != AGENT_ACTIVE) {
         SAY("Copies cannot start because the volume's machine is unreachable. To find the cause, " UNREACHABLE_ADVICE
             ".");
@@ -288,6 +291,8 @@ static enum home_wait misfit_say(const struct view *view, const struct slot *slo
             SAY("if the machine is permanently lost, run conclave volume choose %s %.64s to use the other machine's "
                 "data",
                 name, volume_machine(state, spare));
+        else if (name && volume_backup(state, home->volume))
+            SAY("if the machine is permanently lost, run conclave backup restore --missing to recover the volume");
         else if (name)
             SAY("if the machine is permanently lost, run conclave volume abandon %s to reschedule with an empty volume",
                 name);

@@ -5,10 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "scheduler/reader/reservation_rows.h"
 #include "scheduler/reader/volumes/point_rows.h"
 #include "scheduler/reader/volumes/replica_reasons.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
+#include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/points/protections.h"
 #include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/volumes/host_paths.h"
@@ -251,7 +253,35 @@ static double snapshot_failed_of(const struct state *state, const struct volume 
     return volume_snapshot_error(state, v) != NULL;
 }
 
-enum gauge_scope { ALL_VOLUMES, REPLICATED_VOLUMES, PROTECTED_VOLUMES };
+static double backup_enabled_of(const struct state *state, const struct volume *v) {
+    return volume_is_backed_up(state, v);
+}
+
+static double backup_late_of(const struct state *state, const struct volume *v) {
+    struct volume_backup_status status;
+    volume_backup_status(state, v, clock_wall_ms(), &status);
+    return status.is_late;
+}
+
+static double backup_age_of(const struct state *state, const struct volume *v) {
+    uint64_t now_ms = clock_wall_ms(), data_ms = volume_published_backup(state, v)->wall_ms;
+    return now_ms > data_ms ? (double)(now_ms - data_ms) / 1e3 : 0;
+}
+
+enum gauge_scope {
+    ALL_VOLUMES,
+    REPLICATED_VOLUMES,
+    PROTECTED_VOLUMES,
+    BACKUP_CANDIDATES, /* the current volumes of a cluster that has a backup target */
+    BACKED_UP_VOLUMES
+};
+
+static bool is_in_scope(const struct state *state, const struct volume *v, enum gauge_scope scope) {
+    if (scope == PROTECTED_VOLUMES) return volume_protection(state, v) != NULL;
+    if (scope == BACKUP_CANDIDATES) return volume_current(v) && state_backup_target(state);
+    if (scope == BACKED_UP_VOLUMES) return volume_current(v) && volume_published_backup(state, v);
+    return true;
+}
 
 struct gauge {
     const char *name, *help;
@@ -270,7 +300,7 @@ static void gauge_write(struct json_writer *w, const struct view *view, const st
     for (const struct volume *v = NULL; view_goes_on(view, w) && (v = next(state, v ? v->number : 0));) {
         const struct agent *secondary = volume_secondary(state, v);
         if (!caller_sees_role(view->caller, v->role)) continue;
-        if (gauge->scope == PROTECTED_VOLUMES && !volume_protection(state, v)) continue;
+        if (!is_in_scope(state, v, gauge->scope)) continue;
         volume_series_begin(&series, gauge->name, v->role, v->name);
         label_append(&series, ",machine", volume_machine(state, v));
         if (gauge->scope == REPLICATED_VOLUMES)
@@ -288,8 +318,14 @@ void volume_metrics_write(struct json_writer *w, const struct view *view) {
         {"conclave_volume_bytes", "disk space used by the volume", bytes_of, ALL_VOLUMES},
         {"conclave_volume_trouble", "1 if the volume needs attention; see conclave volume show", trouble_of,
          ALL_VOLUMES},
-        {"conclave_volume_snapshot_failed", "1 if the last snapshot of a volume with x-backup has failed",
+        {"conclave_volume_snapshot_failed", "1 if the last snapshot of a protected volume has failed",
          snapshot_failed_of, PROTECTED_VOLUMES},
+        {"conclave_volume_backup_enabled", "1 if off-site backups include the volume", backup_enabled_of,
+         BACKUP_CANDIDATES},
+        {"conclave_volume_backup_late", "1 if the volume's backup is more than one period late", backup_late_of,
+         BACKUP_CANDIDATES},
+        {"conclave_volume_backup_age_seconds", "age of the data in the volume's latest backup", backup_age_of,
+         BACKED_UP_VOLUMES},
         {"conclave_replicated_size_bytes", "configured size (x-size) of a replicated volume", size_of,
          REPLICATED_VOLUMES},
         {"conclave_replicated_current", "1 if the secondary replica is up to date", current_of, REPLICATED_VOLUMES},

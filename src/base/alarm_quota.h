@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Limits how many volumes are listed with one alarm code. Beyond the limit, the first volume of each further role is
  * still listed, so that one role's volumes do not hide those of another. */
-#ifndef CONCLAVE_SCHEDULER_API_VOLUMES_ALARM_QUOTA_H
-#define CONCLAVE_SCHEDULER_API_VOLUMES_ALARM_QUOTA_H
+#ifndef CONCLAVE_BASE_ALARM_QUOTA_H
+#define CONCLAVE_BASE_ALARM_QUOTA_H
 
 #include <stdbool.h>
 #include <string.h>

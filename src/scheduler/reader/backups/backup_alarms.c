@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/reader/backups/backup_alarms.h"
+
+#include <stdio.h>
+
+#include "base/alarm_quota.h"
+#include "scheduler/reader/volumes/volume_reasons.h"
+#include "scheduler/state/backups/backup_status.h"
+
+#define ADVICE_BYTES (BACKUP_ERROR_MAX + 64)
+
+/* A stored error has both the cause and the remedy, and is too long for an alarm's text. */
+static const char *advice(const char *error, char ret[ADVICE_BYTES]) {
+    if (!*error) return "run conclave backup run, which reports the cause";
+    (void)snprintf(ret, ADVICE_BYTES, "%.*s; to retry now, run conclave backup run", BACKUP_ERROR_MAX, error);
+    return ret;
+}
+
+static void cluster_state_check(const struct state *state, uint64_t wall_ms, struct alarms *ret) {
+    const struct backup_repository *repository = state_backup_repository(state, CLUSTER_REPOSITORY);
+    const char *error = repository ? repository->error : "";
+    char next[ADVICE_BYTES];
+    if (*error)
+        alarms_add(ret, "BACKUP_FAILED", 0, advice(error, next), "the last backup of the cluster state has failed");
+    if (cluster_backup_is_late(state, wall_ms))
+        alarms_add(ret, "BACKUP_LATE", 0, advice(error, next),
+                   "the hourly backup of the cluster state is more than an hour late");
+}
+
+static void repositories_check(const struct state *state, struct alarms *ret) {
+    struct alarm_quota quota = {0};
+    char next[ADVICE_BYTES];
+    for (const struct backup_repository *r = NULL; (r = backup_repository_after(state, r));) {
+        if (!*r->maintenance_error || !alarm_quota_take(&quota, r->role)) continue;
+        alarms_add(ret, "BACKUP_CHECK_FAILED", 0, advice(r->maintenance_error, next),
+                   "pruning or checking the backups of %s%.80s has failed", *r->role ? "role " : "the cluster state",
+                   r->role);
+        alarms_last_about(ret, r->number);
+    }
+}
+
+/* A failed snapshot and an absent machine have their own alarms, so they count here only once the backup is late. */
+static void volumes_check(const struct state *state, uint64_t wall_ms, struct alarms *ret) {
+    struct alarm_quota failed = {0}, late = {0};
+    char next[ADVICE_BYTES];
+    for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));) {
+        struct volume_backup_status status;
+        volume_backup_status(state, v, wall_ms, &status);
+        if (!status.is_protected) continue;
+        if (*v->backup_error && alarm_quota_take(&failed, v->role)) {
+            alarms_add(ret, "VOLUME_BACKUP_FAILED", 0, advice(v->backup_error, next),
+                       "the last backup of volume %.80s on %.64s has failed", v->name, volume_machine(state, v));
+            alarms_last_about(ret, v->number);
+        }
+        if (status.is_late && alarm_quota_take(&late, v->role)) {
+            alarms_add(ret, "VOLUME_BACKUP_LATE", 0, advice(status.error, next),
+                       "the backup of volume %.80s on %.64s is more than one period late", v->name,
+                       volume_machine(state, v));
+            alarms_last_about(ret, v->number);
+        }
+    }
+}
+
+static void images_check(const struct state *state, struct alarms *ret) {
+    struct alarm_quota quota = {0};
+    char next[ADVICE_BYTES];
+    for (const struct image *image = NULL; (image = state_image_next(state, image ? image->number : 0));) {
+        if (!*image->backup_error || !image_needs_backup(state, image)) continue;
+        if (!alarm_quota_take(&quota, image->role)) continue;
+        alarms_add(ret, "IMAGE_BACKUP_FAILED", 0, advice(image->backup_error, next),
+                   "the backup of image %.160s has failed", image->name);
+        alarms_last_about(ret, image->number);
+    }
+}
+
+void backup_alarms(const struct state *state, uint64_t wall_ms, struct alarms *ret) {
+    const struct backup_target *target = state_backup_target(state);
+    if (!target || state_is_rehearsal(state)) return;
+    const char *suspension = backups_suspension(state);
+    if (suspension) {
+        alarms_add(ret, "BACKUP_SUSPENDED", 0, suspension, "the cluster is not writing backups");
+        return;
+    }
+    cluster_state_check(state, wall_ms, ret);
+    repositories_check(state, ret);
+    volumes_check(state, wall_ms, ret);
+    images_check(state, ret);
+    if (*target->test_error) {
+        alarms_add(ret, "BACKUP_TEST_FAILED", 0, target->test_error, "the last restore test of stack %.80s has failed",
+                   target->tested_stack);
+        alarms_last_only_warns(ret); /* Any role can report a test, which must not degrade the cluster. */
+    }
+}

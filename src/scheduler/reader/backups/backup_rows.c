@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/reader/backups/backup_rows.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "scheduler/reader/backups/backup_alarms.h"
+#include "scheduler/reader/volumes/point_rows.h"
+#include "scheduler/reader/volumes/volume_reasons.h"
+#include "scheduler/state/backups/backup_status.h"
+#include "scheduler/state/points/data_plan.h"
+#include "scheduler/state/points/point_origin.h"
+#include "scheduler/state/points/protections.h"
+#include "services/spec/spec_storage.h"
+
+void backups_write(struct json_writer *w, const struct question *q, const struct view *view) {
+    const struct cluster_backup *all[CLUSTER_BACKUPS_MAX], *backup = NULL;
+    size_t count = 0;
+    (void)q;
+    while (count < CLUSTER_BACKUPS_MAX && (backup = cluster_backup_after(view->state, backup)))
+        all[count++] = backup;
+    member_array(w, "backups");
+    while (count > 0) {
+        backup = all[--count];
+        json_begin_object(w);
+        member_string(w, "id", backup->snapshot);
+        member_u64(w, "created_wall_ms", backup->wall_ms);
+        member_u64(w, "volumes", backup->volumes);
+        member_u64(w, "images", backup->images);
+        member_u64(w, "bytes", backup->bytes);
+        member_u64(w, "incarnation", backup->incarnation);
+        member_u64(w, "index", backup->index);
+        json_end_object(w);
+    }
+    json_end_array(w);
+}
+
+/* ---- volumes ---- */
+
+struct listing {
+    struct json_writer *w;
+    const struct question *q;
+    const struct view *view;
+    struct page page;
+    uint64_t wall_ms;
+    uint64_t protected_count, backed_up_count, unprotected_count, remaining_count, oldest_wall_ms;
+};
+
+static bool is_selected(const struct listing *l, const char *role, const char *name) {
+    if (*l->q->role && strcmp(l->q->role, role) != 0) return false;
+    return caller_sees_role(l->view->caller, role) && question_finds(l->q, name);
+}
+
+static const char *state_word(const struct volume_backup_status *status) {
+    if (!status->is_protected) return "unprotected";
+    if (status->is_late) return "late";
+    if (*status->error) return "failed";
+    if (status->is_uploading) return "uploading";
+    return status->backup ? "ok" : "pending";
+}
+
+static const char *unprotected_reason(const struct state *state, const struct volume *v) {
+    if (!state_backup_target(state)) return "backups are not set up";
+    const struct protection *setting = state_protection(state, v->role, v->name);
+    if (!setting) setting = stack_protection(state, v->role, volume_stack_name(v));
+    if (setting && !setting->enabled) return "x-backup is false";
+    if (!volume_has_data(v)) return "it has no usable data; see conclave volume ls";
+    return "it is a cache, or no service writes to it; to back it up, set x-backup: true on the volume";
+}
+
+static void volume_count(struct listing *l, const struct volume_backup_status *status) {
+    if (!status->is_protected) {
+        l->unprotected_count++;
+        return;
+    }
+    l->protected_count++;
+    l->remaining_count += status->progress == BACKUP_RUN_PENDING;
+    if (!status->backup) return;
+    if (l->backed_up_count++ == 0 || status->backup->wall_ms < l->oldest_wall_ms)
+        l->oldest_wall_ms = status->backup->wall_ms;
+}
+
+static void volume_add(struct listing *l, const struct volume *v) {
+    const struct state *state = l->view->state;
+    struct json_writer *w = l->w;
+    struct volume_backup_status status;
+    char id[POINT_ID_TEXT];
+    volume_backup_status(state, v, l->wall_ms, &status);
+    volume_count(l, &status);
+    if (!page_takes(&l->page)) return;
+    const char *reason = status.is_protected ? status.error : unprotected_reason(state, v);
+    json_begin_object(w);
+    member_string(w, "name", v->name);
+    member_string(w, "role", v->role);
+    member_string(w, "state", state_word(&status));
+    member_string(w, "machine", volume_machine(state, v));
+    if (status.backup) {
+        member_string(w, "point", point_id_text(status.backup->id, id));
+        member_u64(w, "backup_wall_ms", status.backup->wall_ms);
+        member_u64(w, "bytes", status.backup->bytes);
+    }
+    if (*reason) member_string(w, "reason", reason);
+    json_end_object(w);
+}
+
+/* Shared storage and most host paths have no volume record, so they are found in the services that write to them. */
+static void external_mounts_add(struct listing *l, const struct service *service) {
+    const Conclave__Services__Spec *spec = state_version(l->view->state, service->version)->parsed;
+    const char *role = service_role(l->view->state, service);
+    char path[HOST_PATH_BYTES], reason[SERVICE_NAME_MAX + 64];
+    for (size_t i = 0; i < spec->n_volumes; i++) {
+        const Conclave__Services__Storage *storage = spec_storage(spec, spec->volumes[i]);
+        if (!storage && (!spec_host_path(spec, i, path) || host_path_is_system(path))) continue;
+        const char *name = storage ? storage->name : path;
+        if (!spec_mount_writes(spec, i) || !is_selected(l, role, name)) continue;
+        l->unprotected_count++;
+        if (!page_takes(&l->page)) continue;
+        (void)snprintf(reason, sizeof reason, "%s of %s", storage ? "shared storage" : "host path", service->name);
+        json_begin_object(l->w);
+        member_string(l->w, "name", name);
+        member_string(l->w, "role", role);
+        member_string(l->w, "state", "unprotected");
+        member_string(l->w, "reason", reason);
+        json_end_object(l->w);
+    }
+}
+
+static void volumes_list(struct json_writer *w, const struct question *q, const struct view *view) {
+    const struct state *state = view->state;
+    struct listing l = {w, q, view, question_page(q), .wall_ms = clock_wall_ms()};
+    member_array(w, "volumes");
+    for (const struct volume *v = NULL; view_goes_on(view, w) && (v = state_volume_next(state, v ? v->number : 0));)
+        if (volume_current(v) && !volume_is_path(v) && is_selected(&l, v->role, v->name)) volume_add(&l, v);
+    for (const struct service *s = NULL; view_goes_on(view, w) && (s = state_service_next(state, s ? s->number : 0));)
+        external_mounts_add(&l, s);
+    json_end_array(w);
+    member_u64(w, "left_out", l.page.left_out);
+    member_u64(w, "protected_volumes", l.protected_count);
+    member_u64(w, "backed_up_volumes", l.backed_up_count);
+    member_u64(w, "unprotected_volumes", l.unprotected_count);
+    member_u64(w, "remaining_volumes", l.remaining_count);
+    if (l.backed_up_count) member_u64(w, "oldest_wall_ms", l.oldest_wall_ms);
+}
+
+/* ---- the whole cluster ---- */
+
+Conclave__Backup__Retention backup_target_retention(const struct backup_target *target) {
+    Conclave__Backup__Retention retention = CONCLAVE__BACKUP__RETENTION__INIT;
+    retention.has_last = retention.has_daily = retention.has_weekly = retention.has_monthly = true;
+    retention.last = target->keep_last;
+    retention.daily = target->keep_daily;
+    retention.weekly = target->keep_weekly;
+    retention.monthly = target->keep_monthly;
+    return retention;
+}
+
+static void image_counts_write(struct json_writer *w, const struct state *state) {
+    uint64_t backed_up = 0, pending = 0;
+    for (const struct image *image = NULL; (image = state_image_next(state, image ? image->number : 0));) {
+        backed_up += image_backup(state, image) != NULL;
+        pending += image_needs_backup(state, image);
+    }
+    member_u64(w, "images_backed_up", backed_up);
+    member_u64(w, "images_pending", pending);
+}
+
+static void problems_write(struct json_writer *w, const struct state *state) {
+    struct alarms alarms = {0};
+    backup_alarms(state, clock_wall_ms(), &alarms);
+    member_array(w, "problems");
+    for (unsigned i = 0; i < alarms.n; i++) {
+        json_begin_object(w);
+        member_string(w, "code", alarms.items[i].code);
+        member_string(w, "text", alarms.items[i].text);
+        member_string(w, "next", alarms.items[i].next);
+        json_end_object(w);
+    }
+    json_end_array(w);
+}
+
+static void target_write(struct json_writer *w, const struct state *state, const struct backup_target *target) {
+    const Conclave__Backup__Retention retention = backup_target_retention(target);
+    member_object(w, "target");
+    member_string(w, "url", target->url);
+    if (*target->schedule) member_string(w, "schedule", target->schedule);
+    member_message(w, "retention", &retention.base);
+    member_bool(w, "append_only", target->append_only);
+    if (target->written_wall_ms) member_u64(w, "backup_wall_ms", target->written_wall_ms);
+    image_counts_write(w, state);
+    member_u64(w, "run", target->run);
+    member_u64(w, "finished_run", target->finished_run);
+    if (*target->run_error) member_string(w, "run_error", target->run_error);
+    if (*target->run_snapshot) member_string(w, "run_backup", target->run_snapshot);
+    problems_write(w, state);
+    json_end_object(w);
+}
+
+static void test_write(struct json_writer *w, const struct backup_target *target) {
+    member_object(w, "last_test");
+    member_u64(w, "wall_ms", target->tested_wall_ms);
+    member_string(w, "role", target->tested_role);
+    member_string(w, "stack", target->tested_stack);
+    member_u64(w, "duration_ms", target->test_duration_ms);
+    if (*target->test_error) member_string(w, "error", target->test_error);
+    json_end_object(w);
+}
+
+void backup_status_write(struct json_writer *w, const struct question *q, const struct view *view) {
+    const struct backup_target *target = state_backup_target(view->state);
+    member_bool(w, "enabled", target != NULL);
+    if (target) {
+        const char *suspension = backups_suspension(view->state);
+        if (suspension) member_string(w, "suspended", suspension);
+        if (caller_may(view->caller, RIGHT_VIEW)) target_write(w, view->state, target); /* It names any role's work. */
+        if (target->tested_wall_ms && caller_sees_role(view->caller, target->tested_role)) test_write(w, target);
+    }
+    volumes_list(w, q, view);
+}
