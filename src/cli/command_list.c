@@ -28,6 +28,7 @@ static const char order[] =
     "members ls add promote demote remove replace transfer; login; logout; context ls use rm; "
     "user add ls show grant revoke token rm import; audit; config get set check; hash; "
     "log ls tail grep stat export show verify; state show diff; snapshot save ls inspect verify restore; "
+    "backup setup run ls status test restore key disable; "
     "recover plan apply; cert ca master agent show; dev up status kill stop pause resume down clean; dev; "
     "completion; manual; ";
 

@@ -54,7 +54,7 @@ const COLUMNS = {
   Volume: (one) => html`<span class="name">${one.volume}</span>${one.role !== '*' && ` (${one.role})`}`,
   Time: (one) => moment(one.created_wall_ms),
   Kind: (one) => `${one.kind} (${one.cause})`,
-  Machine: (one) => one.machine,
+  Machine: (one) => (one.kind === 'backup' ? 'off-site' : one.machine),
   Revision: (one) => one.revision ?? '–',
   Size: (one) => (one.bytes === undefined ? '–' : bytes(one.bytes)),
   ID: (one) => html`<code>${one.id}</code>`,

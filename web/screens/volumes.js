@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// All named volumes with their machines, sizes and users, and their restore points.
+// All named volumes with their machines, sizes and users, and their backups and restore points.
 import { useRead } from '../lib/api.js';
 import { html } from '../lib/html.js';
+import { BackupCard } from '../parts/backups.js';
 import { Card, Empty, Loaded, pageQuery, Pager, Search, Title } from '../parts/basics.js';
 import { PointCard } from '../parts/points.js';
 import { VolumeTable } from '../parts/volumes.js';
@@ -26,4 +27,5 @@ export const Volumes = ({ search }) => html`
         <${Pager} shown=${volumes.length} more=${more} />`}
     <//>
   <//>
+  <${BackupCard} search=${search} />
   <${PointCard} query=${{ search }} />`;

@@ -1,1 +1,1 @@
-conclave_directory(conclave_cli_cluster LIBS conclave_cli_log conclave_cli_service)
+conclave_directory(conclave_cli_cluster LIBS conclave_cli_log conclave_cli_offsite)

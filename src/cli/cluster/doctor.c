@@ -275,14 +275,23 @@ static void replicas_check(const struct survey *s, struct findings *f) {
 }
 
 const struct check doctor_checks[] = {
-    {"alarms", alarms_check},      {"clocks", clocks_check},
-    {"fsync", fsync_check},        {"failover", failover_check},
-    {"zones", doctor_zones},       {"space", disk_check},
-    {"network", ports_check},      {"tunnel", doctor_encryption},
-    {"versions", doctor_versions}, {"limits", limits_check},
-    {"cgroups", cgroups_check},    {"public", doctor_public_ports},
-    {"drbd", replicas_check},      {"sites", doctor_sites},
-    {"ipv6", doctor_ipv6},         {0},
+    {"alarms", alarms_check},
+    {"clocks", clocks_check},
+    {"fsync", fsync_check},
+    {"failover", failover_check},
+    {"zones", doctor_zones},
+    {"space", disk_check},
+    {"network", ports_check},
+    {"tunnel", doctor_encryption},
+    {"versions", doctor_versions},
+    {"limits", limits_check},
+    {"cgroups", cgroups_check},
+    {"public", doctor_public_ports},
+    {"drbd", replicas_check},
+    {"sites", doctor_sites},
+    {"ipv6", doctor_ipv6},
+    {"backups", doctor_backups},
+    {0},
 };
 
 CLI_COMMAND("doctor", NULL, doctor_main, .help = "check clocks, disks, ports, versions and limits on all hosts",

@@ -18,6 +18,9 @@ size_t doctor_other_agents(const struct survey *s, const Conclave__Admin__Agent 
 /* Returns the first agent that has no link to the leader although its timeout has not passed, or NULL. */
 const Conclave__Admin__Agent *doctor_silent_agent(const struct survey *s, size_t *ret_count);
 
+/* ---- doctor_backups.c ---- */
+void doctor_backups(const struct survey *s, struct findings *f);
+
 /* ---- doctor_ports.c ---- */
 void doctor_public_ports(const struct survey *s, struct findings *f);
 /* Notes IPv6-only agents, and the IPv6 addresses of public ports. */

@@ -8,6 +8,7 @@
 #include "base/err_cause.h"
 #include "cli/client/api.h"
 #include "cli/client/master_routes.h"
+#include "cli/offsite/status_client.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "wire/health/cluster.h"
@@ -208,6 +209,19 @@ static void status_print_work(const Conclave__Admin__Status *s, struct arena *ar
         print_line_end((size_t)printf("            %s: ", all->services[i]->name), all->services[i]->reason);
 }
 
+/* A cluster without backups has a note instead. */
+static void status_print_backups(const Conclave__Admin__Status *s, struct arena *arena) {
+    const BackupStatus *backups = NULL;
+    char line[CELL_BYTES];
+    if (status_exit(s) != EXIT_NO_QUORUM && leader_answered(s) && s->leader->http)
+        api_read_from(s->leader->http, API(get_backup_status, &backups, .has_limit = true), 1500, arena);
+    if (!backups || !backups->enabled) return;
+    printf("backups     %s\n", backup_volumes_summary(backups, line));
+    if (!backups->target) return;
+    printf("            %s", backup_state_summary(backups, line));
+    printf("; %s\n", backup_test_summary(backups, line));
+}
+
 static void status_print_ca(const Conclave__Admin__Status *s) {
     size_t given = 0, keys = 0;
     for (size_t i = 0; i < s->n_members; i++) {
@@ -236,6 +250,7 @@ static void status_print(const Conclave__Admin__Status *s, struct arena *arena) 
     printf("log         committed %" PRIu64 ", applied %" PRIu64 "\n", s->commit, s->applied);
     status_print_ca(s);
     status_print_work(s, arena);
+    status_print_backups(s, arena);
     printf("frameworks  %" PRIu64 " connected\ntasks       %" PRIu64 " live", s->frameworks, s->tasks_live);
     status_print_tasks(s, false, ": ");
     status_print_unsettled(s);

@@ -100,6 +100,7 @@ static void work_ask(struct survey *s) {
     if (!leader) return;
     api_read_from(leader, API(get_config, &s->config), ANSWER_MS, &s->arena);
     api_read_from(leader, API(list_stacks, &s->stacks, .limit = 10000), ANSWER_MS, &s->arena);
+    api_read_from(leader, API(get_backup_status, &s->backups, .has_limit = true), ANSWER_MS, &s->arena);
 }
 
 struct entrance { /* where the proxy accepts HTTP or HTTPS */

@@ -6,6 +6,7 @@
 #include "cli/client/options.h"
 #include "cli/cluster/site_probe.h"
 #include "conclave/admin.pb-c.h"
+#include "conclave/backup_api.pb-c.h"
 #include "conclave/catalog.pb-c.h"
 #include "wire/arena.h"
 
@@ -38,6 +39,7 @@ struct survey {
     const Conclave__Admin__Agents *agents;        /* all of them, as the leader knows them; NULL without a leader */
     const Conclave__Admin__ClusterConfig *config; /* likewise */
     const Conclave__Catalog__Stacks *stacks;      /* likewise */
+    const Conclave__BackupApi__Status *backups;   /* likewise, and NULL below feature level 5 */
     struct surveyed nodes[MASTERS_MAX + SURVEY_AGENTS_MAX]; /* the masters come first */
     size_t masters, count;
     struct surveyed_site sites[SURVEY_SITES_MAX];

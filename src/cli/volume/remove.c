@@ -149,12 +149,23 @@ static int points_delete(struct service_client *c, PointRow *const *points, size
     return rc;
 }
 
+/* Removes the backups from the list. Each is part of a backup of the whole cluster, so only retention deletes it. */
+static void backups_exclude(PointList *list, const char *volume) {
+    size_t count = 0;
+    for (size_t i = 0; i < list->n_points; i++)
+        if (!point_row_is_backup(list->points[i])) list->points[count++] = list->points[i];
+    if (count < list->n_points)
+        stack_report("note: the off-site backups of %s remain until they expire; see conclave volume history", volume);
+    list->n_points = count;
+}
+
 /* With --machine, other volumes of that name may still need their points, so the masters choose which ones go. */
 static int remaining_points_delete(struct service_client *c, const VolumeRow *v, bool all) {
     PointList *list = NULL;
     size_t count = 0;
     int rc = points_get(c, &(struct volume_query){.name = v->name, .role = v->role}, &c->arena, &list);
     if (rc) return rc;
+    backups_exclude(list, v->name);
     for (size_t i = 0; i < list->n_points; i++)
         if (all || !strcmp(list->points[i]->state, "removing")) list->points[count++] = list->points[i];
     return points_delete(c, list->points, count);
@@ -170,7 +181,8 @@ static int volume_purge(struct service_client *c, const struct volume_query *q) 
     rc = single_volume_find(c, q, &v);
     if (rc == ERR_NOT_FOUND && has_points) {
         rc = points_of_volume(c, q, &list);
-        if (rc == ERR_NOT_FOUND)
+        if (rc == 0) backups_exclude(list, q->name);
+        if (rc == ERR_NOT_FOUND || (rc == 0 && list->n_points == 0))
             return err_set(&c->err, ERR_NOT_FOUND,
                            "volume %.60s not found, and not in the trash; see conclave volume history", q->name);
         return rc ? rc : points_delete(c, list->points, list->n_points);
@@ -215,7 +227,7 @@ int volume_rm_main(int argc, char **argv) {
         OPTION_FLAGS(c->o),
         VOLUME_FLAGS(r.query),
         {"purge", FLAG_BOOL, &r.purge,
-         .help = "permanently delete the volume and its restore points, even if it is already in the trash"},
+         .help = "permanently delete the volume and its local restore points, even if it is already in the trash"},
         {"point", FLAG_STRING, &r.point, 1, 64, false, "POINT", "with --purge, delete only this restore point"},
         {"unknown", FLAG_BOOL, &r.unknown, .help = "delete a replica that conclave volume ls --unknown lists"},
         {"force,f", FLAG_ABSENT,

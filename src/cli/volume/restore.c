@@ -14,6 +14,13 @@ struct restore {
     bool cancel, force;
 };
 
+/* A backup has the same data and time as the snapshot that it was made from, which is faster to restore. */
+static bool is_better_source(const PointRow *point, const PointRow *chosen) {
+    if (point->created_wall_ms != chosen->created_wall_ms || strcmp(point->state, "available") != 0) return false;
+    if (point_row_is_backup(point) == point_row_is_backup(chosen)) return false;
+    return point_row_is_backup(chosen) || strcmp(chosen->state, "available") != 0;
+}
+
 /* The default is never the leftover of a move or conversion, whose data is outdated, or the data that a restore has
  * replaced, so that repeating the command does not undo it. A point that is damaged or unreachable is not skipped,
  * because only the user can decide to use older data. */
@@ -21,11 +28,15 @@ static int default_find(struct service_client *c, const struct volume_query *q, 
     PointList *list = NULL;
     int rc = points_of_volume(c, q, &list);
     if (rc) return rc;
+    *ret = NULL;
     for (size_t i = 0; i < list->n_points; i++) {
-        const PointRow *point = *ret = list->points[i];
+        PointRow *point = list->points[i];
         if (!strcmp(point->state, "removing") || !strcmp(point->cause, "export")) continue;
-        if (!strcmp(point->kind, "snapshot") || !strcmp(point->cause, "removal")) return 0;
+        bool is_candidate =
+            !strcmp(point->kind, "snapshot") || point_row_is_backup(point) || !strcmp(point->cause, "removal");
+        if (is_candidate && (!*ret || is_better_source(point, *ret))) *ret = point;
     }
+    if (*ret) return 0;
     return err_set(&c->err, ERR_NOT_FOUND,
                    "%.60s has no snapshot, and its latest data is not in the trash; to restore other data, pass --from "
                    "with an ID from conclave volume history",
@@ -128,7 +139,7 @@ static int restore_cancel(struct restore *r) {
 }
 
 CLI_COMMAND("volume", "restore", volume_restore_main, "VOLUME",
-            .help = "restore a volume from a snapshot or from the trash",
+            .help = "restore a volume from a snapshot, a backup or the trash",
             .about = "The restore point and the free space are checked first. The volume's users are then stopped, and "
                      "start\nagain with the restored data. The current data becomes a restore point, so you can undo "
                      "the restore.",
@@ -142,7 +153,7 @@ int volume_restore_main(int argc, char **argv) {
         OPTION_FLAGS(c->o),
         VOLUME_FLAGS(r.query),
         {"from", FLAG_STRING, &r.from, 1, 64, false, "POINT",
-         "ID from conclave volume history (default: the newest snapshot or removed volume)"},
+         "ID from conclave volume history (default: the newest snapshot, backup or removed volume)"},
         {"as", FLAG_STRING, &r.new_name, 1, 255, false, "NAME", "restore into a new volume, and stop nothing"},
         {"cancel", FLAG_BOOL, &r.cancel, .help = "cancel the volume's restore"},
         {"force", FLAG_BOOL, &r.force, .help = "with --cancel, also cancel a restore that is replacing the data"},

@@ -158,6 +158,11 @@ static int point_select(struct save *s, const struct volume_query *q, const char
     PointRow *point = NULL;
     int rc = point_find(&s->client, q, id, &point);
     if (rc) return rc;
+    if (point_row_is_backup(point))
+        return err_set(
+            &s->client.err, ERR_EXISTS,
+            "restore point %s is off-site; restore it with conclave volume restore --as NAME, and save that volume",
+            point->id);
     if (strcmp(point->state, "available") != 0)
         return err_set(&s->client.err, ERR_EXISTS, "restore point %s on %.64s is %s; see conclave volume history",
                        point->id, point->machine, point->state);

@@ -86,8 +86,9 @@ static const char *time_cell(const void *row, char ret[CELL_BYTES]) {
 
 static const char *machine_cell(const void *row, char ret[CELL_BYTES]) {
     const PointRow *point = row;
-    if (!strcmp(point->state, "available")) return point->machine;
-    return cell_printf(ret, "%.255s (%.20s)", point->machine, point->state);
+    const char *place = point_row_is_backup(point) ? "off-site" : point->machine;
+    if (!strcmp(point->state, "available")) return place;
+    return cell_printf(ret, "%.255s (%.20s)", place, point->state);
 }
 
 static const char *size_cell(const void *row, char ret[CELL_BYTES]) {
@@ -109,7 +110,7 @@ static const struct column columns[] = {
 };
 
 CLI_COMMAND("volume", "history", volume_history_main, "[VOLUME]",
-            .help = "list restore points: snapshots, removed volumes and replaced data",
+            .help = "list restore points: snapshots, backups, removed volumes and replaced data",
             .like = "volume-snapshots volume-trash");
 int volume_history_main(int argc, char **argv) {
     static struct service_client c = {.shows_only = true};

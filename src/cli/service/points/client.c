@@ -27,6 +27,10 @@ static int error_explain(struct service_client *c, int rc) {
 
 /* ---- restore points ---- */
 
+bool point_row_is_backup(const PointRow *point) {
+    return !strcmp(point->kind, "backup");
+}
+
 int points_require(struct service_client *c) {
     return error_explain(c, service_get(c, API(list_restore_points, NULL, .limit = 1)));
 }

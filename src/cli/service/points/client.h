@@ -26,6 +26,8 @@ int point_find(struct service_client *c, const struct volume_query *q, const cha
 /* Fails unless the cluster supports restore points. */
 int points_require(struct service_client *c);
 
+/* Whether the point is stored at the backup target, and not on a machine. */
+bool point_row_is_backup(const PointRow *point);
 /* Whether the volume is a directory that the cluster manages, and that has data. */
 bool volume_row_has_data(const VolumeRow *volume);
 

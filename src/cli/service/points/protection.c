@@ -176,6 +176,13 @@ static bool is_written_by_file(const struct project *p, const VolumeRow *volume)
     return false;
 }
 
+static const Protection *stored_setting(const Protections *stored, const char *volume, const char *source) {
+    static const Protection cluster_default = {.enabled = true};
+    const Protection *setting = setting_find(stored, volume, NULL);
+    if (!setting) setting = setting_find(stored, "", source);
+    return !setting && stored->by_default ? &cluster_default : setting;
+}
+
 /* Returns the setting that applies to the volume during this deployment, or NULL. One that the deployment removes still
  * applies, so that deploying an old checkout is protected too. */
 static const Protection *setting_in_effect(const struct project *p, const struct role_plan *plan, const char *volume,
@@ -185,8 +192,7 @@ static const Protection *setting_in_effect(const struct project *p, const struct
     bool stored_stays = stored && !setting_find(&plan->changes, volume, NULL);
     if (!own && !stored_stays) own = setting_find(&plan->wanted, "", p->source);
     *ret_of_file = own != NULL;
-    if (own) return own;
-    return stored ? stored : setting_find(plan->stored, "", p->source);
+    return own ? own : stored_setting(plan->stored, volume, p->source);
 }
 
 /* A replicated volume has its own file system, so its files are never cloned. */
@@ -207,12 +213,32 @@ static void size_note(const struct service_client *c, const VolumeRow *volume, c
                  volume->replication ? "" : "keep the agent's work directory on XFS or btrfs, ");
 }
 
+int protection_size_notes_print(struct service_client *c) {
+    const Protections *stored = NULL;
+    const char *role = "";
+    VolumeList *list = NULL;
+    int rc = volumes_get(c, &(struct volume_query){0}, &c->arena, &list);
+    if (rc) return rc;
+    for (size_t i = 0; i < list->n_volumes; i++) {
+        const VolumeRow *volume = list->volumes[i];
+        if (!volume_row_has_data(volume) || !volume->n_users) continue;
+        if (!stored || strcmp(role, volume->role) != 0) {
+            role = volume->role;
+            rc = service_get(c, API(list_volume_protections, &stored, .role = role));
+            if (rc) return rc;
+        }
+        const Protection *setting = stored_setting(stored, volume->name, volume->users[0]->source);
+        if (setting && setting->enabled && !is_cloned(stored, volume)) size_note(c, volume, setting);
+    }
+    return 0;
+}
+
 static int snapshot_plan(struct project *p, struct planned_services services, bool no_snapshot,
                          struct role_plan *plan) {
     struct service_client *c = p->client;
     struct snapshot_request *request = &plan->snapshot;
     VolumeList *list = NULL;
-    if (!plan->wanted.n_protections && !plan->stored->n_protections) return 0;
+    if (!plan->wanted.n_protections && !plan->stored->n_protections && !plan->stored->by_default) return 0;
     int rc = volumes_get(c, &(struct volume_query){.role = plan->role}, &c->arena, &list);
     if (rc) return rc;
     bool migrates = runs_migration(p, services);

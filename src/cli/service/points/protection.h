@@ -23,5 +23,7 @@ int protection_plan_make(struct project *p, struct planned_services services, bo
  * this file does not protect itself. */
 int protection_snapshots_take(struct project *p, const struct protection_plan *plan);
 int protection_settings_store(struct project *p, const struct protection_plan *plan);
+/* Prints a note for each protected volume in the cluster whose snapshots may exceed their pause limit. */
+int protection_size_notes_print(struct service_client *c);
 
 #endif

@@ -1,0 +1,1 @@
+conclave_directory(conclave_cli_offsite LIBS conclave_cli_volume conclave_backup)

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Reads the secrets of a backup target. They are never arguments, because every user of a host can read those. */
+#ifndef CONCLAVE_CLI_OFFSITE_TARGET_INPUT_H
+#define CONCLAVE_CLI_OFFSITE_TARGET_INPUT_H
+
+#include "backup/key.h"
+#include "backup/target.h"
+#include "base/flags.h"
+
+#define RECOVERY_KEY_VARIABLE "CONCLAVE_RECOVERY_KEY"
+
+struct target_input {
+    const char *key_file;
+    struct backup_credential_files files; /* for backup_credentials_collect */
+};
+
+#define TARGET_FILE_FLAG(name, path, help)                                                                             \
+    { name, FLAG_STRING, &(path), 1, 0, false, "FILE", help }
+#define TARGET_INPUT_FLAGS(input)                                                                                      \
+    TARGET_FILE_FLAG("key-file", (input).key_file, "read the recovery key of existing backups; - is standard input"),  \
+        TARGET_FILE_FLAG("ssh-key", (input).files.ssh_key, "private key for an SFTP target, without a passphrase"),    \
+        TARGET_FILE_FLAG("known-hosts", (input).files.known_hosts, "host key of an SFTP target"),                      \
+        TARGET_FILE_FLAG("storage-ca", (input).files.ca_certificate, "CA certificate of an S3 or REST target")
+
+/* Whether --key-file or the environment provides a key. */
+bool recovery_key_is_given(const struct target_input *input);
+/* Reads the key from there, or otherwise from a prompt or standard input. The result is canonical. */
+int recovery_key_read(const struct target_input *input, char ret[BACKUP_KEY_BYTES], struct err *err);
+
+#endif
