@@ -265,6 +265,20 @@ static int contents_load(struct restic *r, Conclave__Backup__Result *result) {
     return rc;
 }
 
+static int volumes_pack(struct restic *r, Conclave__Backup__Result *result) {
+    ProtobufCBinaryData *packed = arena_alloc(r->arena, result->n_volumes * sizeof *packed);
+    if (!packed) return restic_fail(r, FAILURE(OTHER), "out of memory");
+    for (size_t i = 0; i < result->n_volumes; i++) {
+        packed[i].data = arena_alloc(r->arena, conclave__backup__volume__get_packed_size(result->volumes[i]));
+        if (!packed[i].data) return restic_fail(r, FAILURE(OTHER), "out of memory");
+        packed[i].len = conclave__backup__volume__pack(result->volumes[i], packed[i].data);
+    }
+    result->packed_volumes = packed;
+    result->n_packed_volumes = result->n_volumes;
+    result->n_volumes = 0;
+    return 0;
+}
+
 /* The expired entries follow the kept ones in the result's array. */
 static int expired_prune(struct restic *r, size_t count, Conclave__Backup__Result *result) {
     CHECK(count == 0 || result->n_entries > 0);
@@ -284,6 +298,7 @@ int cluster_repository_retain(struct restic *r, Conclave__Backup__Result *result
     size_t total = result->n_entries;
     if (request->retention) result->n_entries = backup_retention_select(request->retention, result->entries, total);
     rc = contents_load(r, result);
+    if (!rc && request->pack_volumes) rc = volumes_pack(r, result);
     if (!rc && request->prune) rc = expired_prune(r, total - result->n_entries, result);
     return rc ? rc : repository_check(r);
 }

@@ -19,7 +19,7 @@
 
 #define EXIT_CANNOT_RUN 126
 #define EXIT_NOT_FOUND  127
-#define NOSYMFOLLOW     256 /* MS_NOSYMFOLLOW, which older C libraries lack */
+#define NOSYMFOLLOW     256 /* a mount flag that older C libraries do not define */
 
 enum { OUTPUT, ERRORS, STREAMS };
 

@@ -227,7 +227,7 @@ const char *backup_repository_name(const char *role, char ret[BACKUP_REPOSITORY_
         (void)snprintf(ret, BACKUP_REPOSITORY_NAME_BYTES, "%s", role ? "roles/_default" : "cluster");
         return ret;
     }
-    for (size_t i = 0; role[i] && i < READABLE_ROLE_MAX; i++)
+    for (size_t i = 0; i < READABLE_ROLE_MAX && role[i]; i++)
         readable[i] = (char)(strchr(PLAIN_CHARACTERS, role[i]) ? role[i] : '_');
     if (strlen(role) <= READABLE_ROLE_MAX && !strchr(readable, '_')) {
         (void)snprintf(ret, BACKUP_REPOSITORY_NAME_BYTES, "roles/%s", readable);
