@@ -18,7 +18,7 @@ go_version_min=1.19
 python_version_min=3.11
 
 # slurm-client has no service of its own, but depends on munge.
-service_packages=(docker-registry etcd-server iperf3 keepalived man-db munge podman slurm-client slurmctld slurmd)
+service_packages=(docker-registry etcd-server iperf3 keepalived man-db munge openssh-server podman slurm-client slurmctld slurmd)
 unpacked=$cache/unpacked-$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
 
 has_service() { [[ " ${service_packages[*]} " == *" $1 "* ]]; }
@@ -38,7 +38,7 @@ packages_of() {
     up) echo python3 ;; # for the first service; tasks do not have the PATH of the caller
     unit) echo libcmocka-dev procps ;;
     lint) echo clang clang-format clang-tidy cppcheck shellcheck git binutils iproute2 util-linux ;;
-    integration) echo python3-pytest python3-venv python3-kazoo python3-protobuf python3-jsonschema python3-yaml bind9-dnsutils bash-completion zsh man-db groff-base bsdextrautils dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs musl-tools xfsprogs btrfs-progs time ca-certificates curl jq wireguard-go wireguard-tools tcpdump debian-archive-keyring dmsetup pebble restic rclone lmod openssh-client keepalived socat ;;
+    integration) echo python3-pytest python3-venv python3-kazoo python3-protobuf python3-jsonschema python3-yaml bind9-dnsutils bash-completion zsh man-db groff-base bsdextrautils dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs musl-tools xfsprogs btrfs-progs time ca-certificates curl jq wireguard-go wireguard-tools tcpdump debian-archive-keyring dmsetup pebble restic rclone python3-cryptography lmod openssh-client openssh-server keepalived socat ;;
     browser) echo chromium ;;
     sanitizers) echo clang lld libclang-rt-14-dev binutils python3-pytest util-linux mount iproute2 ca-certificates ;;
     clients) echo ca-certificates curl procps ;;

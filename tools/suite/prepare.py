@@ -28,6 +28,8 @@ LARGE = {
     "docker": re.compile(r"^from docker_engine import", re.M),
     "client-root": re.compile(r"^from client_image import", re.M),
     "old-nft": re.compile(r"\bold_nft\.sh"),
+    "current-restic": re.compile(r"(?<!def )\bcurrent_restic\("),
+    "seaweedfs": re.compile(r"^from backup_targets import .*\bS3\b", re.M),
     "traefik": re.compile(r"^from traefik_program import", re.M),
 }
 AREAS_WITH_DOWNLOADS = {"lint", "integration", "asan-clusters", "hosts"}

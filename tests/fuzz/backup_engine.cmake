@@ -1,0 +1,1 @@
+conclave_fuzzer(fuzz_backup_formats SOURCES fuzz_backup_formats.c LIBS conclave_backup)

@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The backup worker on real S3, SFTP and REST servers, with the distribution's restic and with the current one."""
+
+import os
+import pathlib
+import tempfile
+
+import pytest
+
+from backup_engine import VERSIONS, Engine
+from backup_targets import S3, Rest, Sftp
+from images import tool
+from marks import needs_root
+from testbed import isolate
+
+pytestmark = [needs_root, pytest.mark.parametrize("version", VERSIONS)]
+
+
+@pytest.fixture(scope="module")
+def top():
+    return isolate("backup-servers")
+
+
+@pytest.fixture
+def where(top):
+    return pathlib.Path(tempfile.mkdtemp(dir=top))
+
+
+@pytest.mark.parametrize("server", [S3, Sftp, Rest])
+def test_a_backup_restores_and_each_failure_is_named(where, version, server):
+    with server(where) as target:
+        engine = Engine(where, target, version)
+        engine.run("PROBE", "MISSING")
+        engine.run("INIT")
+        snapshot = engine.upload(b"rows")
+        engine.run("MAINTAIN", prune=True, keep=[snapshot])
+        assert engine.download(snapshot).read_bytes() == b"rows"
+
+        engine.variables = dict.fromkeys(engine.variables, "revoked-secret")
+        if server is Sftp:
+            engine.files["ssh_key"] = (where / "host_key").read_text()
+        engine.upload(b"more rows", "CREDENTIALS")
+    engine.upload(b"more rows", "UNREACHABLE")
+
+
+def test_a_full_sftp_server_is_named(where, version):
+    target = Sftp(where)
+    tool("mount", "-t", "tmpfs", "-o", "size=256k", "target", target.root)
+    with target:
+        engine = Engine(where, target, version)
+        engine.create_repositories()
+        engine.upload(os.urandom(500_000), "FULL")
+
+
+def test_a_changed_host_key_is_named(where, version):
+    with Sftp(where) as target:
+        engine = Engine(where, target, version)
+        engine.create_repositories()
+        engine.upload(b"rows")
+        engine.files["known_hosts"] = f"[127.0.0.1]:{target.port} {(where / 'user_key.pub').read_text()}"
+        for _ in range(5):  # restic loses the message of ssh in a race.
+            assert "Host key" in engine.run("PROBE", "CREDENTIALS")["error"]
+
+
+def test_an_append_only_server_with_a_private_ca(where, version):
+    target = Rest(where, append_only=True)
+    tool("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=storage",
+         "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", where / "key", "-out", where / "cert")
+    target.node.arguments += ["--cert", where / "cert", "--key", where / "key"]
+    target.url = target.url.replace("http:", "https:")
+    with target:
+        engine = Engine(where, target, version)
+        engine.create_repositories()
+        engine.run("PROBE", "CREDENTIALS")
+        engine.files["ca_certificate"] = (where / "cert").read_text()
+        snapshot = engine.upload(b"rows")
+        assert "--append-only" in engine.run("MAINTAIN", "CREDENTIALS", prune=True)["error"]
+        assert not engine.run("MAINTAIN", unlock=True, keep=[snapshot], check_parts=1)["absent"]

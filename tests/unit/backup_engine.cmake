@@ -1,0 +1,1 @@
+conclave_test(test_backup_formats SOURCES test_backup_formats.c LIBS conclave_backup)
