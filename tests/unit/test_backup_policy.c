@@ -17,6 +17,7 @@
 #include "scheduler/planner/point_policy.h"
 #include "scheduler/state/points/protections.h"
 #include "scheduler/state/points/volume_jobs.h"
+#include "scheduler/state/volumes/replicas.h"
 
 #define AGENTS        2
 #define VOLUMES       3
@@ -379,6 +380,7 @@ static int tear_down(void **unused) {
 
 static void retention_deletes_only_what_no_kept_manifest_names(void **unused) {
     (void)unused;
+    APPLY(image_use, .image = state_image_next(m.w.state, 0)->number, .used = false);
     runs_succeed(KEEP + 2);
     assert_int_equal(latest()->n_volumes, VOLUMES);
     assert_int_equal(latest()->n_images, 1);
@@ -499,6 +501,50 @@ static void a_superseded_cluster_stops_writing(void **unused) {
     assert_non_null(strstr(backups_suspension(m.w.state), "taken over"));
 }
 
+static void machine_forget(const struct agent *agent) {
+    machine_lose(agent);
+    APPLY(agent_forget, .agent_id = agent->id);
+}
+
+static enum outcome_code recover(const struct volume *lost, const struct agent *home) {
+    uint64_t number = lost->number, point = volume_backup(m.w.state, lost)->id;
+    return DO(volume_recover, .job = ++m.last_id, .agent = home->number, .volumes = &number, .n_volumes = 1,
+              .points = &point, .n_points = 1);
+}
+
+static void a_replicated_volume_is_recovered_only_without_any_replica(void **unused) {
+    Conclave__Log__ReplicaView message, *list = &message;
+    struct replica_view view;
+    (void)unused;
+    runs_succeed(1);
+    const struct volume *lost = family_after(state_family(m.w.state, ROLE, "files"), NULL);
+    const struct agent *primary = volume_agent(m.w.state, lost);
+    const struct agent *secondary = state_agent(m.w.state, AGENTS + 1 - primary->number);
+    const struct agent *spare = state_agent(m.w.state, world_agent(&m.w, 9));
+    agents_report();
+    assert_int_equal(recover(lost, spare), OUTCOME_REFUSED);
+
+    volume_view(m.w.state, lost, &view);
+    view.stage = STAGE_READY;
+    view.size = REPLICA_BYTES_LEAST;
+    view.epoch = 1;
+    memcpy(view.secondary, secondary->uuid, sizeof view.secondary);
+    replica_view_write(&view, &message);
+    APPLY(agent_inventory, .agent = primary->number, .registered = primary->registered);
+    APPLY(agent_inventory, .agent = primary->number, .registered = primary->registered, .adopted = &list,
+          .n_adopted = 1);
+    machine_forget(primary);
+    assert_int_equal(recover(lost, spare), OUTCOME_REFUSED);
+    assert_non_null(strstr(m.w.outcome->reason, "volume choose"));
+
+    machine_forget(secondary);
+    assert_int_equal(recover(lost, spare), OUTCOME_OK);
+    const struct volume *created = state_volume_at(m.w.state, ROLE, "files", spare->uuid);
+    assert_true(created->held && created->holders == 1 && lost->phase == VOLUME_ASIDE);
+    APPLY(volume_job_cancel, .job = m.last_id);
+    assert_true(lost->phase == VOLUME_KEPT && lost->holders == 1 && lost->family->count == 1);
+}
+
 static void fault_inject(void) {
     const uint64_t kind = rng_below(&m.rng, 24);
     m.failure = kind == 0 ? BACKUP_WORK_FAILURE(FULL) : 0;
@@ -581,6 +627,7 @@ int main(void) {
         TEST(restored_masters_wait_and_then_learn_the_later_backups),
         TEST(rolled_back_masters_do_not_prune_what_they_have_forgotten),
         TEST(a_superseded_cluster_stops_writing),
+        TEST(a_replicated_volume_is_recovered_only_without_any_replica),
         cmocka_unit_test(faults_harm_no_backup_and_the_next_run_succeeds),
         cmocka_unit_test(random_commands_keep_the_invariants_across_snapshots),
     };

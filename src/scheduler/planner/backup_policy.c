@@ -107,8 +107,10 @@ static void image_scan(const struct scan *s, const struct image *image) {
     const struct agent *holder = s->policy->image_holder(s->policy->ctx, image, r ? r->failures : 0);
     const char *error = backup_limit_fault(s->state, image->role);
     bool was_tried = image->failed_run >= s->pass->run;
-    if (!holder && s->policy->image_is_lost(s->policy->ctx, image))
+    if (!holder && s->policy->image_is_lost(s->policy->ctx, image)) {
+        if (image->unused_wall_ms) return;
         error = "no reachable machine stores it: upload it again with conclave up or conclave image push";
+    }
     if (error || was_tried)
         failure_count(s->pass, "image", image->name, error ? error : image->backup_error);
     else

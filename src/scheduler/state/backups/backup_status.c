@@ -77,7 +77,7 @@ const struct point *volume_manifest_backup(const struct state *state, const stru
 /* ---- images and the cluster ---- */
 
 bool image_needs_backup(const struct state *state, const struct image *image) {
-    return !image->unused_wall_ms && !image_backup(state, image);
+    return !image_backup(state, image);
 }
 
 uint64_t cluster_backup_due_ms(const struct backup_target *target) {

@@ -28,7 +28,7 @@ enum backup_progress volume_backup_progress(const struct state *state, const str
 /* Returns the backup that a manifest of this state names for the volume, or NULL. */
 const struct point *volume_manifest_backup(const struct state *state, const struct volume *volume);
 
-/* Whether something uses the image, and it has no backup yet. */
+/* Unused images need one too, because the state learns only after some seconds that a deployment uses one. */
 bool image_needs_backup(const struct state *state, const struct image *image);
 uint64_t cluster_backup_due_ms(const struct backup_target *target); /* wall time */
 /* Whether the hourly backup of the masters' state is more than one period late. */

@@ -59,13 +59,18 @@ bool state_protects_volumes(const struct state *state) {
     return slab_count(&state->protections) || state_backup_target(state);
 }
 
+/* A cache has neither a claim nor a mark, and only one-off jobs claim a temporary volume. */
+static bool is_protected_by_default(const struct volume *v) {
+    if (v->claim_count) return volume_has_lasting_claim(v);
+    return volume_persistent(v) || v->made == VOLUME_MARKED;
+}
+
 const struct protection *volume_protection(const struct state *state, const struct volume *v) {
     if (!state_protects_volumes(state) || !volume_current(v) || volume_is_path(v)) return NULL;
     const struct protection *p = setting_find(state, (struct key){v->role, v->name, volume_stack_name(v)});
     if (p) return p->enabled ? p : NULL;
-    /* Caches and temporary volumes have no lasting claim. */
     const struct backup_target *target = state_backup_target(state);
-    return target && (volume_has_lasting_claim(v) || volume_persistent(v)) ? &target->protection : NULL;
+    return target && is_protected_by_default(v) ? &target->protection : NULL;
 }
 
 uint32_t snapshot_keep(const struct state *state, const struct point *snapshot) {
