@@ -7,6 +7,7 @@
 
 #include "backup/manifest.h"
 #include "backup/worker.h"
+#include "base/check.h"
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/lease.h"
@@ -19,6 +20,7 @@
 #define RENEW_MS            2000
 #define SNAPSHOT_RETRY_MS   10000
 #define SNAPSHOT_TIMEOUT_MS 600000
+#define UNPACK_SLICE        1000 /* volumes in one tick */
 #define FILES_MAX           4
 
 typedef Conclave__Backup__Request Request;
@@ -80,6 +82,7 @@ static void retain_request_fill(struct cluster_work *work, const struct backup_r
     work->checks = backup_target_is_claimed(target) && backup_check_is_due(r, clock_wall_ms());
     request->operation = WORKER_OPERATION(RETAIN);
     request->retention = keep;
+    request->has_pack_volumes = request->pack_volumes = true;
     request->has_prune = true;
     request->prune = backup_target_is_claimed(target) && !target->append_only;
     request->has_check_parts = request->has_check_round = work->checks;
@@ -170,6 +173,19 @@ static void success_propose(struct cluster_work *work, const struct backup_repos
     if (!arena->error) backups_release(work->context, r, &end);
 }
 
+/* Decoding all volumes at once would hold the state thread for too long. Returns false if the arena is full. */
+static bool volumes_unpack(Conclave__Backup__Result *result, struct arena *arena) {
+    if (!result->n_volumes) result->volumes = arena_alloc(arena, result->n_packed_volumes * sizeof(void *));
+    if (!result->volumes) return false;
+    for (unsigned n = 0; n < UNPACK_SLICE && result->n_volumes < result->n_packed_volumes; n++) {
+        const ProtobufCBinaryData packed = result->packed_volumes[result->n_volumes];
+        Conclave__Backup__Volume *volume = conclave__backup__volume__unpack(&arena->allocator, packed.len, packed.data);
+        if (!volume) return false;
+        result->volumes[result->n_volumes++] = volume;
+    }
+    return true;
+}
+
 static void result_step(struct cluster_work *work, const struct backup_repository *r, struct arena *arena) {
     struct backup_context *context = work->context;
     Conclave__Log__BackupInventory inventory;
@@ -180,7 +196,11 @@ static void result_step(struct cluster_work *work, const struct backup_repositor
         if (!work->result) backups_fail(context, r, BACKUP_WORK_FAILURE(OTHER), "the backup worker returned no result");
     } else if (work->result->has_failure) {
         backups_fail(context, r, work->result->failure, work->result->error);
+    } else if (work->result->n_volumes < work->result->n_packed_volumes) {
+        if (!volumes_unpack(work->result, &work->arena))
+            backups_fail(context, r, BACKUP_WORK_FAILURE(OTHER), "out of memory");
     } else if (r->work == BACKUP_WORK(RETAIN) && !work->reconciler.done) {
+        CHECK(work->result->n_volumes == work->result->n_packed_volumes); /* a partial list would expire backups */
         if (backup_reconciler_step(&work->reconciler, context->lead->state, work->result, arena, &inventory))
             backups_propose(context, COMMAND_OF(backup_inventory, &inventory));
     } else if (work->reconciler.unrecorded) {

@@ -20,7 +20,7 @@ struct cluster_work {
     struct backup_worker *worker;
     struct arena arena;
     struct bytes packed; /* the worker's result, until the next tick unpacks it */
-    const Conclave__Backup__Result *result;
+    Conclave__Backup__Result *result;
     struct backup_reconciler reconciler;
 };
 
