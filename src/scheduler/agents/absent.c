@@ -169,6 +169,11 @@ static bool absence_look(struct agents *a, const struct agent *agent, uint64_t n
     return true;
 }
 
+uint64_t agents_silence_ms(struct agents *a, uint32_t agent) {
+    uint64_t since_ms = agents_failing_since(a, agents_soft(a, agent));
+    return a->listening.now_ms > since_ms ? a->listening.now_ms - since_ms : 0;
+}
+
 void agents_mark_if_overdue(struct agents *a, const char *agent_id) {
     const struct agent *agent = a->lead->current ? state_agent_by_id(a->lead->state, agent_id) : NULL;
     const struct agent_soft *soft = agent && agent->status == AGENT_ACTIVE ? agents_soft(a, agent->number) : NULL;

@@ -96,6 +96,8 @@ void agents_forgotten(struct agents *a, uint32_t agent);
 
 /* Whether the agent was welcomed in this term and its link is open. */
 bool agents_here(const struct agents *a, uint32_t agent);
+/* For how long no master has heard the active agent. This master must be current. */
+uint64_t agents_silence_ms(struct agents *a, uint32_t agent);
 /* Why the agent does no work although it answers; AGENT_STALL_NONE if it works or is just silent. */
 enum agent_stall agents_stall(const struct agents *a, uint32_t agent);
 /* Whether it is here, and has sent anything since that time. If not, it is pinged within a second. */

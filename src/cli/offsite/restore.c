@@ -1,0 +1,259 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave backup restore --missing forgets the absent machines, and restores their volumes onto the others.
+ *
+ * The masters derive the plan from their state, and finish every restore that has begun. An interrupted command can
+ * therefore be run again. */
+#include <unistd.h>
+
+#include "base/bits.h"
+#include "base/clock.h"
+#include "cli/service/points/client.h"
+#include "cli/service/stack_client.h"
+#include "cli/term/confirm.h"
+#include "cli/term/interrupt.h"
+
+#define POLL_MS         250
+#define SETTLE_MS       60000
+#define SERVICES_MS     300000
+#define IMAGES_MS       3600000
+#define CONCURRENT_JOBS 16
+
+typedef Conclave__RecoveryApi__Plan Plan;
+typedef Conclave__RecoveryApi__Volume LostVolume;
+typedef Conclave__RecoveryApi__Image LostImage;
+
+struct recovery {
+    struct service_client client;
+    bool missing, yes, dry_run;
+    uint64_t wait_ms;
+    Plan *plan;
+    struct arena plan_arena;
+    struct bits attempted; /* volume numbers, so that a failed restore is not repeated */
+    const char *running[CONCURRENT_JOBS];
+    size_t running_count;
+    VolumeJob **finished;
+    size_t finished_count;
+};
+
+static int plan_read(struct recovery *r) {
+    arena_done(&r->plan_arena);
+    arena_init(&r->plan_arena, CLIENT_ANSWER_MAX);
+    return service_get_in(&r->client, API(get_recovery_plan, &r->plan), &r->plan_arena);
+}
+
+/* Reads the plan while the condition holds, for at most `wait_ms`. */
+static int plan_await(struct recovery *r, bool (*is_pending)(const Plan *), const char *what, uint64_t wait_ms) {
+    const uint64_t end_ms = clock_mono_ms() + wait_ms;
+    int rc = plan_read(r);
+    if (rc == 0 && is_pending(r->plan)) stack_report("waiting for %s", what);
+    while (rc == 0 && is_pending(r->plan)) {
+        if (interrupted()) return EXIT_INTERRUPTED;
+        if (clock_mono_ms() >= end_ms)
+            return err_set(&r->client.err, ERR_IO, "timed out waiting for %s; see conclave status", what);
+        interrupt_sleep_ms(POLL_MS);
+        rc = plan_read(r);
+    }
+    return rc;
+}
+
+static bool is_provisional(const Plan *plan) {
+    return plan->provisional;
+}
+
+static bool is_restoring_images(const Plan *plan) {
+    for (size_t i = 0; i < plan->n_images; i++)
+        if (plan->images[i]->has_backup && !plan->images[i]->error) return true;
+    return false;
+}
+
+static bool is_restorable(const LostVolume *volume) {
+    return !strcmp(volume->state, "restorable");
+}
+
+/* ---- the preview ---- */
+
+static void plan_print(const struct service_client *c, const Plan *plan) {
+    char age[32];
+    for (size_t i = 0; i < plan->n_machines; i++)
+        service_say(c, "machine %s (%s): absent, will be forgotten", plan->machines[i]->hostname,
+                    plan->machines[i]->agent_id);
+    for (size_t i = 0; i < plan->n_volumes; i++) {
+        const LostVolume *v = plan->volumes[i];
+        if (v->reason)
+            service_say(c, "volume %s on %s: skipped: %s", v->name, v->machine, v->reason);
+        else if (v->job)
+            service_say(c, "volume %s on %s: is being restored", v->name, v->machine);
+        else
+            service_say(c, "volume %s on %s: will be restored from backup %s, taken %s ago", v->name, v->machine,
+                        v->backup, age_text(v->backup_wall_ms, age));
+    }
+    for (size_t i = 0; i < plan->n_images; i++)
+        service_say(c, "image %s: %s", plan->images[i]->name,
+                    plan->images[i]->has_backup ? "is being restored" : "has no backup");
+}
+
+static int plan_confirm(struct recovery *r) {
+    bool has_changes = r->plan->n_machines > 0;
+    for (size_t i = 0; i < r->plan->n_volumes; i++)
+        has_changes |= is_restorable(r->plan->volumes[i]);
+    if (!has_changes) return 0;
+    (void)fflush(stdout);
+    if (!r->plan->rehearsal)
+        stack_report("warning: absent machines may still be running, with newer data than their backups. First join "
+                     "them again, or power them off");
+    if (r->yes) return 0;
+    if (!isatty(STDIN_FILENO))
+        return err_set(&r->client.err, ERR_EXISTS, "nothing was changed; pass --yes to confirm without a terminal");
+    return confirm("Continue?") ? 0 : err_set(&r->client.err, ERR_EXISTS, "canceled; nothing was changed");
+}
+
+/* ---- the restore ---- */
+
+static int machines_forget(struct recovery *r) {
+    struct service_client *c = &r->client;
+    for (size_t i = 0; i < r->plan->n_machines; i++) {
+        int rc = service_post(c, API(forget_lost_machine, NULL, .agent = r->plan->machines[i]->agent_id), NULL);
+        c->sent = true;
+        if (rc && rc != ERR_NOT_FOUND) return rc;
+    }
+    return 0;
+}
+
+static void job_track(struct recovery *r, const char *id) {
+    for (size_t i = 0; i < r->running_count; i++)
+        if (!strcmp(r->running[i], id)) return;
+    r->running[r->running_count++] = id;
+}
+
+/* A volume that cannot be restored does not hold up the others. The final plan still lists it. */
+static int job_start(struct recovery *r, const LostVolume *volume) {
+    struct service_client *c = &r->client;
+    const Conclave__RecoveryApi__Changed *started = NULL;
+    int rc = service_post(c, API(recover_volume, &started, .number = volume->number), NULL);
+    c->sent = true;
+    if (rc == ERR_EXISTS || rc == ERR_NOT_FOUND) {
+        stack_report("cannot restore %s: %s", volume->name, c->err.text);
+        return 0;
+    }
+    if (rc) return rc;
+    for (size_t i = 0; i < started->n_volumes; i++)
+        (void)bits_add(&r->attempted, started->volumes[i]);
+    job_track(r, started->job);
+    return 0;
+}
+
+static int jobs_start(struct recovery *r) {
+    int rc = plan_read(r);
+    r->running_count = 0;
+    for (size_t i = 0; rc == 0 && i < r->plan->n_volumes && r->running_count < CONCURRENT_JOBS; i++) {
+        const LostVolume *v = r->plan->volumes[i];
+        if (v->job)
+            job_track(r, v->job);
+        else if (is_restorable(v) && bits_add(&r->attempted, v->number))
+            rc = job_start(r, v);
+    }
+    return rc;
+}
+
+static int job_await(struct recovery *r, const char *id) {
+    struct service_client *c = &r->client;
+    const size_t size = r->finished_count * sizeof(VolumeJob *);
+    VolumeJob *job = NULL;
+    int rc = volume_job_await(c, id, r->wait_ms, &job);
+    if (rc) return job && !strcmp(job->state, "failed") ? 0 : rc;
+    restored_volumes_print(c, job);
+    r->finished = arena_grow(&c->arena, r->finished, size, size + sizeof(VolumeJob *));
+    if (!r->finished) return err_set(&c->err, ERR_NOMEM, "out of memory; run the command again");
+    r->finished[r->finished_count++] = job;
+    return 0;
+}
+
+static int volumes_restore(struct recovery *r) {
+    int rc;
+    do {
+        rc = jobs_start(r);
+        for (size_t i = 0; rc == 0 && i < r->running_count; i++)
+            rc = job_await(r, r->running[i]);
+    } while (rc == 0 && r->running_count > 0);
+    return rc;
+}
+
+/* Backups resume once the target has nothing more to offer, so that a volume without a backup does not block them. */
+static int backups_resume(struct recovery *r) {
+    const Plan *plan = r->plan;
+    if (!plan->restore_pending || plan->rehearsal || plan->truncated) return 0;
+    for (size_t i = 0; i < plan->n_volumes; i++)
+        if (plan->volumes[i]->backup) return 0;
+    for (size_t i = 0; i < plan->n_images; i++)
+        if (plan->images[i]->has_backup) return 0;
+    int rc = service_post(&r->client, API(finish_recovery, NULL), NULL);
+    if (rc == 0) r->plan->restore_pending = false;
+    return rc;
+}
+
+static int remainder_report(struct service_client *c, const Plan *plan) {
+    for (size_t i = 0; i < plan->n_volumes; i++) {
+        const LostVolume *v = plan->volumes[i];
+        stack_report("volume %s on %s was not restored%s%s", v->name, v->machine, v->reason ? ": " : "",
+                     v->reason ? v->reason : "");
+    }
+    for (size_t i = 0; i < plan->n_images; i++) {
+        const LostImage *image = plan->images[i];
+        stack_report("image %s was not restored: %s", image->name,
+                     image->error ? image->error : "there is no backup; push it again, or run conclave image rm");
+    }
+    if (plan->n_volumes == 0 && plan->n_images == 0) return 0;
+    return err_set(&c->err, ERR_IO, "the recovery is incomplete; resolve the problems above, and run it again");
+}
+
+static int recover(struct recovery *r) {
+    struct service_client *c = &r->client;
+    int rc = plan_confirm(r);
+    if (rc == 0) rc = machines_forget(r);
+    if (rc == 0) rc = volumes_restore(r);
+    if (rc == 0) rc = plan_await(r, is_restoring_images, "the images", r->wait_ms ? r->wait_ms : IMAGES_MS);
+    if (rc == 0) rc = backups_resume(r);
+    if (rc == 0) rc = remainder_report(c, r->plan);
+    for (size_t i = 0; rc == 0 && i < r->finished_count; i++)
+        rc = restored_users_await(c, r->finished[i], r->wait_ms ? r->wait_ms : SERVICES_MS);
+    return rc;
+}
+
+static int run(struct recovery *r) {
+    struct service_client *c = &r->client;
+    if (!r->missing)
+        return err_set(&c->err, ERR_INVALID,
+                       "--missing is required; to restore a single volume, use conclave volume restore");
+    int rc = plan_await(r, is_provisional, "agents to reconnect", SETTLE_MS);
+    if (rc) return rc;
+    plan_print(c, r->plan);
+    if (!r->dry_run) rc = recover(r);
+    if (!r->plan) return rc;
+    if (c->o.output != OUTPUT_TABLE) print_row(&r->plan->base);
+    if (rc == 0 && r->plan->n_volumes == 0 && r->plan->n_images == 0) service_say(c, "no volume or image is missing");
+    return rc;
+}
+
+CLI_COMMAND("backup", "restore", backup_restore_main, .help = "restore the volumes and images of lost machines",
+            .about = "Lists the absent machines and the age of each backup, and asks for confirmation. Data that a "
+                     "connected\nmachine still has is never replaced. If the command is interrupted, run it again.",
+            .examples = "conclave backup restore --missing --dry-run\n"
+                        "conclave backup restore --missing\n");
+int backup_restore_main(int argc, char **argv) {
+    static struct recovery r;
+    const struct flag table[] = {
+        OPTION_FLAGS(r.client.o),
+        {"missing", FLAG_BOOL, &r.missing, .help = "restore everything that no connected machine has"},
+        {"dry-run", FLAG_BOOL, &r.dry_run, .help = "show what would be restored, and change nothing"},
+        {"yes,y", FLAG_BOOL, &r.yes, .help = "do not ask for confirmation"},
+        {"wait", FLAG_TIME, &r.wait_ms, 1, SPEC_TIME_MAX_MS, false, "DURATION",
+         "maximum time to wait for each restore, and then for its services"},
+        {0}};
+    int rest, code;
+    if (service_client_begin(&r.client, table, argc, argv, &rest, &code)) return code;
+    arena_init(&r.plan_arena, CLIENT_ANSWER_MAX);
+    int rc = run(&r);
+    arena_done(&r.plan_arena);
+    bits_clear(&r.attempted);
+    return service_client_end(&r.client, rc);
+}

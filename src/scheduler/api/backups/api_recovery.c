@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Serves conclave backup restore --missing, and records the results of conclave backup test. */
+#include "conclave/recovery_api.pb-c.h"
+#include "scheduler/agents/images.h"
+#include "scheduler/api/changes/proposal.h"
+#include "scheduler/api/handlers.h"
+#include "scheduler/api/points/point_calls.h"
+#include "scheduler/backups/backups.h"
+#include "scheduler/planner/recovery_placement.h"
+
+#define ROWS_MAX     2000  /* in each list, which bounds the time on the state thread */
+#define RECONNECT_MS 10000 /* a shorter absence may be a restart or an election */
+
+static bool is_connected(const void *agents, const struct agent *agent) {
+    return agents_here(agents, agent->number);
+}
+
+static struct loss_preview preview_of(const struct call *call) {
+    return (struct loss_preview){is_connected, call->parts->agents};
+}
+
+/* Whether the agent may be about to report data that makes a restore unnecessary. */
+static bool is_reconnecting(struct agents *agents, const struct agent *agent) {
+    if (agent->status != AGENT_ACTIVE) return false;
+    if (agents_here(agents, agent->number)) return !agent_keeps_volumes(agent) && agents_keep_volumes(agents, agent);
+    return agents_silence_ms(agents, agent->number) < RECONNECT_MS;
+}
+
+/* Returns false after an error response. */
+static bool target_require(const struct call *call) {
+    if (state_backup_target(call->lead->state)) return true;
+    call_reply_text(call, 409, "This cluster has no backups: set them up with conclave backup setup URL");
+    return false;
+}
+
+/* ---- the plan ---- */
+
+/* Each list returns whether it is complete. */
+static bool machines_write(struct json_writer *w, const struct call *call) {
+    bool is_provisional = false;
+    unsigned count = 0;
+    member_array(w, "machines");
+    for (const struct agent *a = NULL; (a = state_agent_next(call->lead->state, a ? a->number : 0));) {
+        is_provisional |= is_reconnecting(call->parts->agents, a);
+        if (agent_given_up(a) || agents_here(call->parts->agents, a->number) || ++count > ROWS_MAX) continue;
+        json_begin_object(w);
+        member_string(w, "agent_id", a->id);
+        member_string(w, "hostname", a->hostname);
+        json_end_object(w);
+    }
+    json_end_array(w);
+    member_bool(w, "provisional", is_provisional);
+    return count <= ROWS_MAX;
+}
+
+static const struct volume_job *recovery_job(const struct state *state, const struct volume *volume) {
+    const struct volume_job *job = volume->restore_job ? state_volume_job(state, volume->restore_job) : NULL;
+    return job && volume_job_item(state, job, 0)->recovers ? job : NULL;
+}
+
+static void volume_write(struct json_writer *w, const struct call *call, const struct volume *v) {
+    const struct state *state = call->lead->state;
+    const struct loss_preview preview = preview_of(call);
+    const struct volume_job *job = recovery_job(state, v);
+    const struct point *backup = volume_backup(state, v);
+    struct data_obstacle obstacle = {0};
+    char id[POINT_ID_TEXT];
+    json_begin_object(w);
+    member_u64(w, "number", v->number);
+    member_string(w, "name", v->name);
+    member_string(w, "role", v->role);
+    member_string(w, "machine", v->machine);
+    if (job) {
+        member_string(w, "state", "restoring");
+        member_string(w, "job", point_id_text(job->id, id));
+    } else if (lost_volume_backup(state, &preview, v, &obstacle)) {
+        member_string(w, "state", "restorable");
+    } else {
+        member_string(w, "state", obstacle.code);
+        member_string(w, "reason", obstacle.text);
+    }
+    if (backup) {
+        member_string(w, "backup", point_id_text(backup->id, id));
+        member_u64(w, "backup_wall_ms", backup->wall_ms);
+    }
+    json_end_object(w);
+}
+
+static bool volumes_write(struct json_writer *w, const struct call *call) {
+    const struct state *state = call->lead->state;
+    const struct loss_preview preview = preview_of(call);
+    unsigned count = 0;
+    member_array(w, "volumes");
+    for (const struct volume *v = NULL; count <= ROWS_MAX && (v = state_volume_next(state, v ? v->number : 0));)
+        if ((volume_is_lost(state, &preview, v) || recovery_job(state, v)) && ++count <= ROWS_MAX)
+            volume_write(w, call, v);
+    json_end_array(w);
+    return count <= ROWS_MAX;
+}
+
+static bool images_write(struct json_writer *w, const struct call *call) {
+    const struct state *state = call->lead->state;
+    unsigned count = 0;
+    member_array(w, "images");
+    for (const struct image *image = NULL; (image = state_image_next(state, image ? image->number : 0));) {
+        if (image->unused_wall_ms || agents_image_copies(call->parts->agents, image).count) continue;
+        if (++count > ROWS_MAX) break;
+        const char *error = backups_image_error(call->parts->backups, image);
+        json_begin_object(w);
+        member_string(w, "name", image->name);
+        member_string(w, "role", image->role);
+        member_string(w, "digest", image->digest);
+        member_bool(w, "has_backup", image_backup(state, image) != NULL);
+        if (error) member_string(w, "error", error);
+        json_end_object(w);
+    }
+    json_end_array(w);
+    return count <= ROWS_MAX;
+}
+
+void serve_get_recovery_plan(struct call *call) {
+    struct json_writer w;
+    struct buf body;
+    if (!call->lead->current) { /* Only the leader knows which agents are connected. */
+        reply_no_leader(call->x);
+        return;
+    }
+    if (!target_require(call)) return;
+    buf_init(&body, CALL_ANSWER_MAX);
+    json_writer_init(&w, &body);
+    json_begin_object(&w);
+    bool is_complete = machines_write(&w, call);
+    is_complete &= volumes_write(&w, call);
+    is_complete &= images_write(&w, call);
+    member_bool(&w, "truncated", !is_complete);
+    member_bool(&w, "restore_pending", state_backup_target(call->lead->state)->restore_pending);
+    member_bool(&w, "rehearsal", state_is_rehearsal(call->lead->state));
+    json_end_object(&w);
+    call_reply_json(call, &body);
+    buf_done(&body);
+}
+
+/* ---- changes ---- */
+
+/* Unlike agent_gone, this lets the machine return, so that its newer data can still be read. It does not wait for the
+ * agent timeout. If the agent registers in between, apply ignores the first command and refuses the second. */
+void serve_forget_lost_machine(struct call *call) {
+    const struct agent *agent = state_agent_by_id(call->lead->state, call->args->agent);
+    if (!agent) {
+        call_reply_text(call, 404, "Agent not found: see conclave agent ls");
+        return;
+    }
+    if (agents_here(call->parts->agents, agent->number) || is_reconnecting(call->parts->agents, agent)) {
+        call_reply_format(call, 409, "%.64s has responded within the last %d seconds, so it is not lost: try again",
+                          agent->hostname, RECONNECT_MS / 1000);
+        return;
+    }
+    if (agent->status == AGENT_ACTIVE) {
+        const struct command *mark = COMMAND(agent_unreachable, .agent = agent->number, .since = agent->since);
+        int rc = leader_propose(call->lead, NULL, mark, NULL, NULL);
+        if (rc) {
+            call_reply_not_proposed(call, rc);
+            return;
+        }
+    }
+    call_propose(call, COMMAND(agent_forget, .agent_id = agent->id), NULL);
+}
+
+void serve_recover_volume(struct call *call) {
+    const struct volume *lost = state_volume(call->lead->state, call->args->number);
+    const struct loss_preview preview = preview_of(call);
+    Conclave__RecoveryApi__Changed draft = CONCLAVE__RECOVERY_API__CHANGED__INIT;
+    struct recovery_placement placement;
+    char id[POINT_ID_TEXT];
+    if (!lost) {
+        call_reply_text(call, 404, "Volume not found: see conclave volume ls");
+        return;
+    }
+    if (!recovery_place(call->lead->state, &preview, lost, &placement)) {
+        if (!strcmp(placement.obstacle.code, "pending"))
+            reply_unavailable(call->x, placement.obstacle.text);
+        else
+            call_reply_text(call, 409, placement.obstacle.text);
+        return;
+    }
+    placement.command.job = volume_job_id_new();
+    draft.job = point_id_text(placement.command.job, id);
+    draft.n_volumes = placement.command.n_volumes;
+    draft.volumes = placement.volumes;
+    call_propose(call, COMMAND_OF(volume_recover, &placement.command), &draft.base);
+}
+
+void serve_finish_recovery(struct call *call) {
+    Conclave__Log__BackupResume resume = CONCLAVE__LOG__BACKUP_RESUME__INIT;
+    if (target_require(call)) call_propose(call, COMMAND_OF(backup_resume, &resume), NULL);
+}
+
+void serve_record_backup_test(struct call *call) {
+    const Conclave__RecoveryApi__TestResult *body = call_body_or_reply(call);
+    if (!body || !call_owns_volumes(call, body->role) || !target_require(call)) return;
+    call_propose(call,
+                 COMMAND(backup_tested, .role = body->role, .stack = body->stack, .duration_ms = body->duration_ms,
+                         .error = body->error),
+                 NULL);
+}

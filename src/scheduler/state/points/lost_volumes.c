@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/state/points/lost_volumes.h"
+
+#include <string.h>
+
+#include "scheduler/state/backups/backups.h"
+#include "scheduler/state/volumes/replicas.h"
+
+static bool is_live(const struct loss_preview *preview, const struct agent *agent) {
+    return agent && !agent_given_up(agent) && (!preview || preview->is_connected(preview->ctx, agent));
+}
+
+bool volume_is_lost(const struct state *state, const struct loss_preview *preview, const struct volume *volume) {
+    return volume_current(volume) && !is_live(preview, volume_agent(state, volume));
+}
+
+/* Restored masters do not know about later moves and recoveries, and find their results as unclaimed volumes. */
+static bool may_be_successor(const struct volume *other, const struct volume *lost) {
+    if (other->claim_count || other->restored_from || volume_broken(other) || volume_is_path(other)) return false;
+    if (other->phase == VOLUME_STRAY) return uuid_same(other->mark, lost->mark);
+    return volume_current(other) && lost->claim_count && other->number > lost->number;
+}
+
+static const struct agent *live_data_agent(const struct state *state, const struct loss_preview *preview,
+                                           const struct volume *volume) {
+    const struct agent *secondary = volume_side_agent(state, volume, CHOICE_SECONDARY);
+    const struct agent *previous = volume_side_agent(state, volume, CHOICE_PREVIOUS);
+    if (is_live(preview, volume_agent(state, volume))) return volume_agent(state, volume);
+    if (is_live(preview, secondary)) return secondary;
+    if (is_live(preview, previous)) return previous;
+    for (const struct volume *other = NULL; (other = family_after(volume->family, other));)
+        if (may_be_successor(other, volume) && is_live(preview, volume_agent(state, other)))
+            return volume_agent(state, other);
+    return NULL;
+}
+
+static bool loss_check(const struct state *state, const struct loss_preview *preview, const struct volume *v,
+                       struct data_obstacle *ret) {
+    const struct agent *holder = live_data_agent(state, preview, v);
+    if (holder)
+        return data_obstacle_set(
+            ret, "live-data", "%.64s still has data of this volume: run conclave volume choose %.100s --machine %.64s",
+            holder->hostname, v->name, holder->hostname);
+    if (volume_persistent(v))
+        return data_obstacle_set(ret, "no-backup",
+                                 "a framework's persistent volume cannot leave its machine: recover its files with "
+                                 "conclave volume restore --as NAME, and then run conclave volume rm");
+    if (v->phase != VOLUME_KEPT || v->restore_job)
+        return data_obstacle_set(ret, "blocked", "the volume is in state %s: see conclave volume show %.100s",
+                                 v->restore_job ? "restoring" : volume_state_name(v), v->name);
+    return true;
+}
+
+const struct point *lost_volume_backup(const struct state *state, const struct loss_preview *preview,
+                                       const struct volume *volume, struct data_obstacle *ret) {
+    if (!loss_check(state, preview, volume, ret)) return NULL;
+    const struct point *backup = volume_backup(state, volume);
+    if (!backup)
+        (void)data_obstacle_set(ret, "no-backup",
+                                "there is no backup; to start without the data, run conclave volume abandon %.200s",
+                                volume->name);
+    return backup;
+}
+
+bool data_plan_of_recovery(const struct state *state, const Conclave__Log__VolumeRecover *c, struct data_plan *ret) {
+    const struct agent *home = state_agent(state, c->agent);
+    struct data_obstacle *obstacle = &ret->obstacle;
+    const char *role = NULL;
+    memset(ret, 0, sizeof *ret);
+    if (!home || home->ephemeral || c->n_volumes == 0 || c->n_volumes != c->n_points)
+        return data_obstacle_set(obstacle, "invalid", "a recovery needs a permanent machine and one backup per volume");
+    for (size_t i = 0; i < c->n_volumes; i++) {
+        const struct volume *lost = state_volume(state, c->volumes[i]);
+        if (!lost) return data_obstacle_set(obstacle, "not_found", "volume not found: see conclave volume ls");
+        if (role && strcmp(role, lost->role) != 0)
+            return data_obstacle_set(obstacle, "invalid", "all volumes of a recovery must belong to one role");
+        role = lost->role;
+        const struct point *backup = lost_volume_backup(state, NULL, lost, obstacle);
+        if (!backup) return false;
+        if (backup->id != c->points[i] || strcmp(backup->role, role) != 0)
+            return data_obstacle_set(obstacle, "pending", "the backups of %.100s have changed: try again", lost->name);
+        const struct data_item item = {.point = backup, .name = lost->name, .home = home};
+        if (!data_plan_add(state, ret, item, obstacle)) return false;
+    }
+    return volume_job_limit_check(state, role, obstacle);
+}
