@@ -9,6 +9,7 @@
 #include "base/hex.h"
 #include "base/number.h"
 #include "cli/backup/incarnation.h"
+#include "cli/backup/rehearsal.h"
 #include "cli/backup/secret_key.h"
 #include "cli/client/options.h"
 #include "cli/term/print.h"
@@ -18,7 +19,7 @@
 struct restore {
     const char *peers, *cluster_text, *data_dir, *key_file;
     uint64_t node, incarnation;
-    bool set_aside;
+    bool set_aside, rehearsal;
     uint64_t wall_ms; /* of the last change in the file */
     struct archive_member members[REPLICA_MEMBERS_MAX];
     unsigned member_count;
@@ -61,6 +62,8 @@ static int directories_read(struct restore *r, char *const *operands, int n, str
     int rc = members_read(r, err);
     if (rc == 0 && (r->node != 0) != (r->data_dir != NULL))
         rc = err_set(err, ERR_INVALID, "--node and --data-dir must be used together");
+    if (rc == 0 && r->rehearsal && r->set_aside)
+        rc = err_set(err, ERR_INVALID, "--rehearsal requires empty directories, and cannot be used with --set-aside");
     if (rc == 0 && r->node) rc = directory_add(r, r->node, r->data_dir, err);
     for (int i = 0; rc == 0 && i < n; i++) {
         const char *equals = strchr(operands[i], '=');
@@ -96,10 +99,10 @@ static void print_next(const struct restore *r, const char *file, uint32_t numbe
         }
         printf(" --incarnation %" PRIu32 " --node %" PRIu64 " --data-dir ", number, r->members[i].id);
         print_plain(r->data_dir ? r->data_dir : "DIR");
-        printf("%s\n", r->set_aside ? " --set-aside" : "");
+        printf("%s%s\n", r->set_aside ? " --set-aside" : "", r->rehearsal ? " --rehearsal" : "");
     }
-    printf("Then start all masters with the same --peers value.\nWarning: they will kill every running task that was "
-           "started after the backup.\n");
+    printf("Then start all masters with the same --peers value.\n");
+    if (!r->rehearsal) printf("Warning: they will kill every running task that was started after the backup.\n");
 }
 
 static void report(const struct options *o, const struct restore *r, const char *file, const struct incarnation *next) {
@@ -148,6 +151,15 @@ static int cluster_check(const struct restore *r, const uint8_t cluster[16], str
     return err_set(err, ERR_INVALID, "the file belongs to cluster %s, which does not match --cluster-id", text);
 }
 
+static void rehearsal_report(const struct state *state) {
+    char id[33];
+    hex16_text(state_cluster_id(state), id);
+    fprintf(stderr,
+            "conclave: note: the rehearsal is a separate cluster, and its services are stopped. Run conclave init, or "
+            "start its masters with --cluster-id %s and a new CA\n",
+            id);
+}
+
 static int restore(const char *file, struct restore *r, struct incarnation *next, struct err *err) {
     struct archive archive = {0}, begin = {0};
     struct state *state = NULL;
@@ -165,13 +177,16 @@ static int restore(const char *file, struct restore *r, struct incarnation *next
                                          : state_incarnation_after(state_incarnation(state), clock_wall_ms());
         rc = incarnation_next(state, archive.index, archive.term, number, next, err);
     }
+    if (rc == 0 && r->rehearsal) rc = rehearsal_prepare(state, next->number, err);
     if (rc == 0) rc = incarnation_begin(state, next, r->members, r->member_count, &begin, err);
     for (unsigned i = 0; rc == 0 && i < r->directory_count; i++) {
         if (r->set_aside) rc = archive_set_aside(r->directories[i].dir, r->directories[i].aside, err);
-        if (rc == 0) rc = archive_found(r->directories[i].dir, cluster, r->directories[i].node, &begin, err);
+        if (rc == 0)
+            rc = archive_found(r->directories[i].dir, state_cluster_id(state), r->directories[i].node, &begin, err);
         if (rc == 0) rc = secret_key_place(r->directories[i].dir, &keys, err);
     }
     if (rc == 0) secret_key_warn(state, &keys);
+    if (rc == 0 && r->rehearsal) rehearsal_report(state);
     archive_done(&begin);
     archive_done(&archive);
     state_free(state);
@@ -202,6 +217,7 @@ int snapshot_restore_main(int argc, char **argv) {
          "fail unless the backup belongs to this cluster"},
         {"incarnation", FLAG_U64, &r.incarnation, 1, UINT32_MAX, false, "N",
          "incarnation (generation) number of the restored cluster (default: derived from the current time)"},
+        REHEARSAL_FLAG(r.rehearsal),
         {0}};
     struct err err = {0};
     struct incarnation next;

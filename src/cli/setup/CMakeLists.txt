@@ -1,1 +1,1 @@
-conclave_directory(conclave_cli_setup LIBS conclave_cli_access conclave_scheduler conclave_agent)
+conclave_directory(conclave_cli_setup LIBS conclave_cli_access conclave_cli_backup conclave_cli_offsite conclave_scheduler conclave_agent)

@@ -9,6 +9,8 @@
 #include "base/rng.h"
 #include "cli/client/api.h"
 #include "cli/access/join_tokens.h"
+#include "cli/backup/rehearsal.h"
+#include "cli/setup/host_restore.h"
 #include "cli/setup/this_host.h"
 #include "cli/setup/tunnel_setup.h"
 #include "cli/access/user.h"
@@ -98,19 +100,26 @@ static int joins_print(const struct options *o, struct arena *arena, struct err 
     return 0;
 }
 
-static int master_begin(struct this_host *h, struct err *err) {
+static void restore_print(const struct host_restore *restore) {
+    printf("\nWhen all hosts have joined, restore the volumes and images: conclave backup restore --missing\n");
+    if (restore->rehearsal)
+        printf("This is a rehearsal, so all services and jobs are stopped. To start one: conclave restart SERVICE\n");
+}
+
+static int master_begin(struct this_host *h, const struct host_restore *restore, struct err *err) {
     int rc = this_host_open(h, NULL, err);
+    if (rc == 0 && restore->url) rc = host_restore_run(restore, h, err);
     bool begins = h->node == 0;
     if (rc == 0) rc = cluster_choose(h, err);
-    if (rc == 0 && !h->open) rc = ca_make(h, begins, err);
+    if (rc == 0 && !h->open) rc = ca_make(h, begins || restore->rehearsal, err);
     return rc ? rc : this_host_master(h, begins, err);
 }
 
-static int init(struct this_host *h, struct arena *arena, struct err *err) {
+static int init(struct this_host *h, const struct host_restore *restore, struct arena *arena, struct err *err) {
     char secret[CREDENTIAL_SECRET_BYTES] = "", link[ADDRESS_TEXT_MAX];
     Conclave__Admin__Members *members = NULL;
     struct options o = {0};
-    int rc = master_begin(h, err);
+    int rc = master_begin(h, restore, err);
     if (rc == 0) rc = this_host_connect(h, &o, err);
     if (rc == 0 && !h->open) rc = first_user_make(&o, arena, secret, err);
     if (rc == 0 && !h->no_agent)
@@ -123,28 +132,42 @@ static int init(struct this_host *h, struct arena *arena, struct err *err) {
     if (!h->no_agent) tunnel_host_check(h, terms);
     if (!h->open) user_print(h, secret);
     if (members->n_members == 1) rc = joins_print(&o, arena, err);
-    if (rc == 0) printf("\nTo add more hosts: conclave join-token create --agent\n");
-    return rc;
+    if (rc) return rc;
+    host_restore_finish();
+    printf("\nTo add more hosts: conclave join-token create --agent\n");
+    if (restore->url) restore_print(restore);
+    return 0;
 }
 
 CLI_COMMAND("init", NULL, init_main, .help = "create a cluster with a master and an agent on this host",
             .about = "Creates the CA and the admin user, writes /etc/conclave/conclave.conf, starts the systemd units "
                      "and prints\nthe command for joining other hosts. An existing data directory is reused.\nIf the "
-                     "command is interrupted, run it again.",
-            .like = "setup bootstrap install", .examples = "conclave init --advertise 10.0.0.1\n");
+                     "command is interrupted, run it again.\nWith --restore, the state, users and CA come from a "
+                     "backup. The old masters must be stopped for good.",
+            .like = "setup bootstrap install",
+            .examples = "conclave init --advertise 10.0.0.1\n"
+                        "conclave init --restore s3:s3.example.com/backups\n");
 int init_main(int argc, char **argv) {
     static struct this_host host;
+    struct host_restore restore = {0};
     const struct flag table[] = {
         THIS_HOST_FLAGS(host),
         {"open", FLAG_BOOL, &host.open, 0, 0, false, "",
          "disable TLS and authentication; anyone who can reach port 5050 has root access to every agent"},
+        {"restore", FLAG_STRING, &restore.url, 1, BACKUP_URL_MAX, false, "URL",
+         "restore the cluster from the backups at this target"},
+        {"from", FLAG_STRING, &restore.from, 1, 64, false, "BACKUP",
+         "restore the backup with this ID, or the last one before this time (default: the latest)"},
+        REHEARSAL_FLAG(restore.rehearsal),
+        TARGET_INPUT_FLAGS(restore.input),
         {0}};
     struct err err = {0};
     struct arena arena;
     int rest, rc = usage_parse(table, argc, argv, &rest, &err);
+    if (rc == 0) rc = host_restore_check(&restore, &err);
     if (rc) return rc == FLAGS_HELP ? 0 : usage_error(&err);
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    rc = init(&host, &arena, &err);
+    rc = init(&host, &restore, &arena, &err);
     arena_done(&arena);
     return rc ? fail(&err) : 0;
 }

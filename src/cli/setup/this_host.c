@@ -108,10 +108,13 @@ static const char *setting_of_either(const struct this_host *h, const char *key)
     return settings_get(&h->settings, "master", key, settings_get(&h->settings, "agent", key, NULL));
 }
 
+const char *this_host_data_dir(const struct this_host *h) {
+    return settings_get(&h->settings, "master", "data-dir", DATA_DIR);
+}
+
 /* The data directory decides, because it may have been restored, or kept through a purge. */
 static int membership_read(struct this_host *h, struct err *err) {
-    const char *dir = settings_get(&h->settings, "master", "data-dir", DATA_DIR),
-               *id = setting_of_either(h, "cluster-id");
+    const char *dir = this_host_data_dir(h), *id = setting_of_either(h, "cluster-id");
     struct identity identity = {0};
     struct disk *disk = NULL;
     int rc = disk_file_open_readonly(dir, &disk, err);
@@ -324,7 +327,7 @@ int this_host_master(struct this_host *h, bool begins, struct err *err) {
     (void)snprintf(hint, sizeof hint, "the cluster must have a leader, and other masters must be able to reach %s",
                    peer);
     bool changed = false;
-    int rc = data_directory_give(settings_get(&h->settings, "master", "data-dir", DATA_DIR), err);
+    int rc = data_directory_give(this_host_data_dir(h), err);
     if (rc == 0) rc = ca_give(err);
     if (rc == 0) rc = section_write(h, "master", master, &changed, err);
     if (rc == 0) rc = ca_publish(h, HOST_MASTER_CA, err);

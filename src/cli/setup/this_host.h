@@ -43,6 +43,7 @@ struct this_host {
 int this_host_open(struct this_host *h, const struct address *towards, struct err *err);
 /* Removes the host's join secret and its agent's addresses, so that the next join gets a new certificate name. */
 int this_host_forget(struct settings *settings, struct err *err);
+const char *this_host_data_dir(const struct this_host *h);
 /* Writes HOST:PORT of its master. `key` is the setting that can change the port, or NULL. */
 char *this_host_endpoint(const struct this_host *h, const char *key, uint16_t usual, char ret[ADDRESS_TEXT_MAX]);
 

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "scheduler/planner/groups.h"
 #include "scheduler/planner/sharing.h"
+#include "scheduler/state/backups/backups.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/images.h"
@@ -93,6 +94,13 @@ static bool asks_for_replication(const Conclave__Services__Spec *spec) {
     return false;
 }
 
+/* A rehearsal would write to the files of the original cluster. */
+static const struct placement rehearsal_misfit = {MISFIT_CONSTRAINT, "no shared storage in a rehearsal"};
+
+static bool rehearsal_forbids(const struct state *state, const Conclave__Services__Spec *spec) {
+    return (spec->n_storage || spec->n_shared_paths) && state_is_rehearsal(state);
+}
+
 const char ABILITY_REPLICATE[] = "replicate a volume";
 
 /* Returns what the version needs and the agent cannot do, or NULL. Any agent can pull a digest from a registry. */
@@ -144,6 +152,7 @@ struct placement placement_beside(const struct state *state, const struct versio
         missing = "persist a writable file mount";
     if (agent_is_remote(state, agent) && !version->policy.roams && !agent_has_volume_of(state, agent, version))
         return (struct placement){MISFIT_REMOTE, NULL};
+    if (rehearsal_forbids(state, version->parsed)) return rehearsal_misfit;
     if (missing) return (struct placement){MISFIT_TOO_OLD, missing};
     if (obstacle.kind == OBSTACLE_UNREPORTED) return (struct placement){MISFIT_TOO_OLD, "support persistent volumes"};
     if (obstacle.kind == OBSTACLE_EPHEMERAL) return (struct placement){MISFIT_EPHEMERAL, NULL};
@@ -203,6 +212,7 @@ struct placement placement_batch_beside(const struct state *state, const struct 
     const char *missing = batch_ability_missing(batch, agent);
     const enum misfit maintenance = maintenance_misfit(batch->parsed->time_limit_ms, agent, wall_ms);
     if (maintenance != MISFIT_NONE) return (struct placement){maintenance, NULL};
+    if (rehearsal_forbids(state, batch->parsed->spec)) return rehearsal_misfit;
     if (!batch->policy.roams && agent_is_remote(state, agent)) return (struct placement){MISFIT_REMOTE, NULL};
     return (struct placement){missing ? MISFIT_TOO_OLD : MISFIT_NONE, missing};
 }
