@@ -110,7 +110,9 @@ static int check_start(struct target_check *check, const char *url, const Concla
     int rc = backup_target_check(url, secrets->credentials, err);
     if (rc) return rc;
     check->expects_backups = cluster_backup_after(state, NULL) != NULL;
-    request.operation = WORKER_OPERATION(INIT);
+    /* The current target may only be unmounted, so it is never created again. */
+    const struct backup_target *current = state_backup_target(state);
+    request.operation = current && !strcmp(current->url, url) ? WORKER_OPERATION(LIST) : WORKER_OPERATION(INIT);
     request.repository = backup_repository_make(url, secrets, CLUSTER_REPOSITORY, &check->arena);
     if (!request.repository || !probe_repository_keep(check, *request.repository) || !hosts_list(check))
         return err_set(err, ERR_NOMEM, "out of memory");

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The leader's policy for backups: which work begins next, and when a run or the restore of a cluster is complete. Pure.
+ * The leader's policy for backups: which work begins next, and when a run or a cluster restore is complete. Pure.
  *
  * It decides from the state alone, so a new leader continues where the previous one stopped. */
 #ifndef CONCLAVE_SCHEDULER_PLANNER_BACKUP_POLICY_H
