@@ -78,7 +78,7 @@ static int run_follow(struct backup_run *r) {
 }
 
 CLI_COMMAND("backup", "run", backup_run_main, .help = "back up the cluster state, volumes and images now",
-            .about = "Exits with 0 only if every protected volume and every image in use was backed up.",
+            .about = "Exits with 0 only if every protected volume and every pushed image was backed up.",
             .like = "backup-create backup-now");
 int backup_run_main(int argc, char **argv) {
     static struct backup_run r;

@@ -15,14 +15,10 @@
 #include "cli/service/stack_client.h"
 #include "cli/term/confirm.h"
 #include "cli/term/interrupt.h"
-#include "services/compose/stack.h"
 
 #define POLL_MS      250
 #define CHECK_MAX_MS 600000 /* The masters give up on a host sooner. */
 #define NOT_GIVEN    UINT64_MAX
-
-#define KEEP_FLAG(name, count, least, help)                                                                            \
-    { name, FLAG_U64, &(count), least, UINT32_MAX, false, "N", help }
 
 typedef Conclave__BackupApi__SetupResult SetupResult;
 
@@ -183,12 +179,15 @@ int backup_setup_main(int argc, char **argv) {
     const struct flag table[] = {
         OPTION_FLAGS(c->o),
         TARGET_INPUT_FLAGS(s.input),
-        {"schedule", FLAG_STRING, &s.schedule, 1, BACKUP_SCHEDULE_MAX, false, "CRON",
+        {"schedule", FLAG_STRING, &s.schedule, 1, 0, false, "CRON",
          "when to back up volumes, in UTC; also hourly, weekly or monthly (default: daily)"},
-        KEEP_FLAG("keep-last", s.last, 1, "number of most recent backups to keep (default: 24)"),
-        KEEP_FLAG("keep-daily", s.daily, 0, "number of daily backups to keep (default: 7)"),
-        KEEP_FLAG("keep-weekly", s.weekly, 0, "number of weekly backups to keep (default: 4)"),
-        KEEP_FLAG("keep-monthly", s.monthly, 0, "number of monthly backups to keep (default: 6)"),
+        {"keep-last", FLAG_U64, &s.last, 1, UINT32_MAX, false, "N",
+         "number of most recent backups to keep (default: 24)"},
+        {"keep-daily", FLAG_U64, &s.daily, 0, UINT32_MAX, false, "N", "number of daily backups to keep (default: 7)"},
+        {"keep-weekly", FLAG_U64, &s.weekly, 0, UINT32_MAX, false, "N",
+         "number of weekly backups to keep (default: 4)"},
+        {"keep-monthly", FLAG_U64, &s.monthly, 0, UINT32_MAX, false, "N",
+         "number of monthly backups to keep (default: 6)"},
         {"append-only", FLAG_BOOL, &s.append_only, .help = "never delete backups, for a target that forbids deletion"},
         {"prune", FLAG_BOOL, &s.prune, .help = "undo --append-only, and delete expired backups again"},
         {"no-run", FLAG_BOOL, &s.no_run, .help = "leave the first backup of the volumes to the schedule"},
