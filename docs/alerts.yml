@@ -68,6 +68,12 @@ groups:
         annotations:
           summary: "Snapshots of the volume {{ $labels.volume }} are failing."
           next: "conclave volume snapshot {{ $labels.volume }}"
+      - alert: ConclaveBackupLate
+        expr: max by (role, volume) (conclave_volume_backup_late) > 0
+        for: 15m
+        annotations:
+          summary: "The backup of the volume {{ $labels.volume }} is late."
+          next: "conclave backup status"
       - alert: ConclaveDiskFills
         expr: conclave_disk_free_bytes < 2 * conclave_disk_reserve_bytes
         for: 10m

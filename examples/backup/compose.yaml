@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Nightly backup and on-demand restore of a database and a volume, using restic. See docs/BACKUPS.md.
+# Nightly backup and on-demand restore of a database and a volume, using restic. See docs/DUMP-BACKUPS.md.
 name: site
 
 x-restic: &backup
