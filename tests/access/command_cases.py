@@ -117,6 +117,16 @@ CONCURRENT = {
         conclave volume abandon v$N --role heir --machine host2
         conclave volume rm v$N --role heir --machine host2
     """,
+    "backup": """
+        conclave backup status => 0 none
+        conclave backup ls
+        conclave backup setup /none --keep-daily 1000 => 64 retention count
+        conclave backup run => 1 backup setup
+        conclave backup key => 1 backup setup
+        conclave backup test none => 1 not found
+        conclave backup restore --missing => 1 backup setup
+        conclave backup disable --yes
+    """,
     "image": """
         conclave image push ../layout i$N:1 --role images
         conclave image ls => 0 images

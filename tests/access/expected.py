@@ -112,6 +112,15 @@ principal    404 DELETE restore-points/999
 principal    404 POST   restore-points/999/restore,volume-jobs/999/cancel
 principal    404 POST   volume-snapshots {"volumes": [999]}
 inside       200 POST   volume-protections?role=private {"protections": [{"volume": "none"}]}
+view         200 GET    backups
+principal    200 GET    backups/status?role=none
+admin        400 PUT    backups/target {"attempt": 1}
+admin        200 DELETE backups/target
+operate      409 POST   backups/runs
+admin        409 GET    backups/recovery
+admin        409 POST   backups/key,backups/recovery/finish
+admin        404 POST   backups/recovery/machines/none,backups/recovery/volumes/999
+inside       409 POST   backups/tests {"role": "private", "stack": "none", "duration_ms": 1}
 principal 200|307 GET   unknown-replicas
 principal 404|307 DELETE unknown-replicas/none
 operate      200 PUT    config {"history_tasks": 9000}

@@ -14,7 +14,7 @@ from lost_responses import running_site
 from systemd_host import debian_root
 
 # The default is 2. Only one agent on a host can own the network of stacks.
-AGENTS = {"stack": 1, "compose": 1, "pull": 1, "replicated": 0, "join-master": 0, "join-agent": 0}
+AGENTS = {"stack": 1, "compose": 1, "pull": 1, "backup": 1, "replicated": 0, "join-master": 0, "join-agent": 0}
 
 
 def image_make(where: pathlib.Path) -> None:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/BACKUPS.md is typed as it stands, with examples/backup. Its images are made of Debian's PostgreSQL and restic,
-and rclone serves the repository from outside the cluster."""
+"""docs/DUMP-BACKUPS.md is typed as it stands, with examples/backup. Its images are made of Debian's PostgreSQL and
+restic, and rclone serves the repository from outside the cluster."""
 
 import shutil
 import subprocess
@@ -42,7 +42,7 @@ def hosts(postgres):
 
 @pytest.fixture(scope="module")
 def user(hosts, postgres):
-    made = typist("BACKUPS.md", "home", hosts.cluster)
+    made = typist("DUMP-BACKUPS.md", "home", hosts.cluster)
     shutil.copytree(TOP / "examples/backup", made.home, dirs_exist_ok=True)
     made.write("restic/Dockerfile", RESTIC)
     for path in "/usr/bin/restic", "/etc/ssl/certs/ca-certificates.crt":

@@ -60,7 +60,7 @@ class IdleTestbed(Testbed):
         """Sends the operation's arguments with any method, and checks that the state stays the same."""
         name = "yearly" if operation["operationId"] == "runJob" else "shop"
         number = self.volume["number"] if "/volumes/" in path else self.batch
-        unknown = {"replica": "none", "point": "0123456789ab", "job": "0123456789abcdef"}
+        unknown = {"replica": "none", "agent": "none", "point": "0123456789ab", "job": "0123456789abcdef"}
         target = f"{path.format(name=name, number=number, index=1, **unknown)}?{query}"
         body = json.dumps(self.bodies.get(operation["operationId"], {}) | fields)
         before = self.get("hash")["hash"]

@@ -1,1 +1,2 @@
 conclave_pytest(test_volume_snapshots test_volume_snapshots.py 600)
+conclave_pytest(test_backup_alarms test_backup_alarms.py 600)

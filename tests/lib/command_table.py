@@ -18,7 +18,7 @@ EXEMPT = {
         doctor, bundle, upgrade check, events, task ls, task show, task logs, task stats, task history, agent ls,
         agent demand, maintenance ls, framework ls, role ls, role show, join-token ls, members ls, user ls, user show,
         audit, config get, hash, log ls, log tail, log grep, log stat, log export, log show, state show, state diff,
-        snapshot ls, squeue, sacct, sinfo""",
+        snapshot ls, backup ls, backup status, backup key, squeue, sacct, sinfo""",
     "It works on the files and processes of its own host.": """
         master, agent, clone reset, clone adopt, stop-tasks, upgrade convert, config check, log verify, login, logout,
         snapshot inspect, snapshot verify, snapshot restore, recover plan, recover apply, completion, manual, cert ca,

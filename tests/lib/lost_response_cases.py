@@ -156,6 +156,24 @@ STORIES = {
         Step("conclave volume save p p.tar --snapshot", after="eventually lacks export conclave volume history p"),
         Step("conclave volume rm --purge p", before="conclave volume rm p", after="lacks a1 conclave volume history p"),
     ],
+    "backup": [
+        Step(  # The lost response only reports the progress of the check, which the next leader repeats.
+            "conclave backup setup $PWD/target --no-run",
+            before="mkdir target; sed -i '/user: root/a\\    volumes: [/data]' compose.yaml; conclave up",
+            says="Recovery key",
+            differs=True,
+        ),
+        Step("conclave backup run", after="test $(field run conclave backup status) = 1", says="is complete"),
+        Step("conclave backup test shop", after="lacks backup-test conclave volume ls", says="passed"),
+        Step("conclave backup disable --yes", says="nothing was deleted"),
+    ],
+    "backup-restore": [
+        Step(
+            "conclave backup restore --missing --yes",
+            before="mkdir target; conclave backup setup $PWD/target --no-run || test $? = 2",
+            after="lacks unreachable conclave agent ls",
+        ),
+    ],
     "image": [
         Step("conclave image push empty.tar i:1"),
         Step("conclave image rm i:1", "conclave image push empty.tar i:1", "has i:1 conclave image ls"),

@@ -100,6 +100,7 @@ FIXTURES = {
     "replace": replacement_master,
     "replace-demoted": replacement_master,
     "forget": lost_agent,
+    "backup-restore": lost_agent,
     "join-master": new_host,
     "join-agent": new_host,
 }

@@ -41,7 +41,8 @@ VARIABLES = {
 TYPED_ELSEWHERE = {
     "HTTPS.md": "test_https",
     "DEPLOY-FROM-CI.md": "test_https",
-    "BACKUPS.md": "test_backups",
+    "BACKUPS.md": "test_backup_commands",
+    "DUMP-BACKUPS.md": "test_backups",
     "FLOATING-IP.md": "test_floating_ip",
 }
 # These need a Docker engine. The named test types the client's commands, and ./dev dockerfile runs the full builds.

@@ -207,6 +207,7 @@ class Probes:
             self.commands_add("volume ls --unknown", "volume rm --unknown nothing")
             self.routes_add("unknown-replicas", "", "DELETE unknown-replicas/none {}")
             self.restore_points_add()
+            self.backups_add()
 
     def level_3_add(self) -> None:
         level = surface_level_3
@@ -233,6 +234,15 @@ class Probes:
         self.routes_add("restore-points volume-protections volume-jobs/JOB", "",
                         "POST volume-snapshots {}\nPOST volume-protections {}\nPOST volume-jobs/JOB/cancel {}\n"
                         "POST restore-points/1/restore {}\nDELETE restore-points/1 {}")
+
+    def backups_add(self) -> None:
+        self.commands_add("backup status;backup ls",
+                          "backup setup /dev/null/target;backup run;backup key;backup disable --yes;"
+                          "backup restore --missing;backup test nothing")
+        self.routes_add("backups backups/status backups/recovery", "",
+                        "PUT backups/target {}\nDELETE backups/target {}\nPOST backups/key {}\nPOST backups/runs {}\n"
+                        "POST backups/tests {}\nPOST backups/recovery/finish {}\n"
+                        "POST backups/recovery/machines/AGENT {}\nPOST backups/recovery/volumes/1 {}")
 
     def failover_stack(self) -> set:
         """The metric exists only while a stack has x-failover."""
