@@ -113,12 +113,12 @@ def test_a_copy_that_has_not_reported_its_start_is_kept_too(bed, stack):
     bed.agents[0].kill(signal.SIGSTOP)
     try:
         bed.cli("scale", service, 1, "-d")
-        [old] = until("the launch", lambda: [one["task"] for one in bed.view(service).get("copies", []) if "task" in one])
+        [old] = until("the launch", lambda: [one for one in bed.view(service).get("copies", []) if "task" in one])
         bed.cli("update", service, "--set", "user=postgrse", "-d")
     finally:
         bed.agents[0].kill(signal.SIGCONT)
     until("the update has failed", lambda: "postgrse' not found" in bed.text("ps", service))
-    assert serving(bed, service) == old
+    assert serving(bed, service) == old["task"]
 
 
 @pytest.mark.parametrize("change", [{"user": "postgrse"}, {"working_dir": "/absent"}, {"command": ["slep"]}], ids=str)
