@@ -8,7 +8,7 @@
 #include "scheduler/reader/view.h"
 #include "scheduler/state/backups/backups.h"
 
-#define BACKUPS_OFF_TEXT "the cluster has no off-site backups; to enable them, run conclave backup setup URL"
+#define BACKUPS_OFF_TEXT "the cluster has no off-site backups; run conclave backup setup URL"
 
 void backups_write(struct json_writer *w, const struct question *q, const struct view *view);
 void backup_status_write(struct json_writer *w, const struct question *q, const struct view *view);
