@@ -32,6 +32,7 @@ SERIES = [
     ("conclave_tls_expires_seconds", "9000000x20", "3600x20", "ConclaveCertificateEnds"),
     ('conclave_service_trouble{service="web"}', "0x20", "1x20", "ConclaveServiceInTrouble"),
     ('conclave_volume_snapshot_failed{volume="rows"}', "0x20", "1x20", "ConclaveSnapshotFails"),
+    ('conclave_volume_backup_late{volume="rows"}', "0x20", "1x20", "ConclaveBackupLate"),
     ("conclave_disk_free_bytes", "900x20", "150x20", "ConclaveDiskFills"),
     ("conclave_disk_reserve_bytes", "100x20", None, None),
 ]
