@@ -84,7 +84,7 @@ def test_a_distant_master_is_noted(site):
             distance.set(120, between=(near, hosts[2]))
         note_with(site, pattern)
         assert_only_noted(site, pattern, "closer together")
-        assert metric(site.masters[0], "conclave_master_round_trip_seconds") >= 0.12
+        wait_until("the metric", 60, lambda: metric(site.masters[0], "conclave_master_round_trip_seconds") >= 0.12)
     finally:
         distance.close()
 

@@ -101,7 +101,7 @@ def test_a_service_fails_over_with_its_files_and_a_hanging_server_holds_up_nothi
     # With a version of its own it is the last user of a session, and its unmount waits for the server.
     up(site, "idle", ["sleep", "600"], {"device": ":/", "o": "addr=files,vers=4.1"}, **shared)
     wait_until("it maps", PATIENCE, lambda: other.attempt("ls /run/mapping")[0] == 0, 0.3)
-    mapper = other.run("grep -lx python3 /proc/[0-9]*/comm").removesuffix("/comm")
+    mapper = other.run("grep -lx python3 /proc/[0-9]*/comm 2>&- || :").removesuffix("/comm")
 
     server.freeze()
     site.do("down", "idle-main", "--wait", "40s")
