@@ -3,6 +3,7 @@
 
 A secret that a test chooses itself begins with "planted-secret"."""
 import base64
+import errno
 import json
 import os
 import pathlib
@@ -21,6 +22,15 @@ def is_keeper(path: pathlib.Path) -> bool:
     if path.match("operating-run/screen"):      # the terminal of an operator, to whom new secrets are shown
         return True
     return (path.suffix in (".key", ".pem", ".token") or path.name == "login") and not path.stat().st_mode & 0o007
+
+
+def _skip_hole(file) -> bool:
+    """Moves to the next data of a sparse file. Returns false if there is none."""
+    try:
+        file.seek(file.tell(), os.SEEK_DATA)
+    except OSError as error:
+        return error.errno != errno.ENXIO
+    return True
 
 
 class Search:
@@ -43,6 +53,8 @@ class Search:
             while block := file.read(BLOCK):
                 if block != zeros:      # most of a log's segment
                     self._piece(str(path), tail + block)
+                elif not _skip_hole(file):
+                    return
                 tail = block[-OVERLAP:]
 
     def files(self, paths) -> None:
