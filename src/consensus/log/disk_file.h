@@ -10,11 +10,11 @@
 #include "base/err.h"
 #include "consensus/log/disk.h"
 
-#define DISK_LOCK_FILE   "LOCK"        /* in every data directory; it never moves */
-#define DISK_KEY_FILE    "secrets.key" /* of the application; it never moves either */
+#define DISK_LOCK_FILE "LOCK"        /* in every data directory; it never moves */
+#define DISK_KEY_FILE  "secrets.key" /* of the application; it never moves either */
 
 #define DISK_BACKUP_DIRECTORY ".backup" /* temporary files of the backup worker */
-#define DISK_TEMP_PREFIX "tmp-"        /* of files that a crash may leave, and that the next disk_file_open removes */
+#define DISK_TEMP_PREFIX      "tmp-"    /* of files that a crash may leave, and that the next disk_file_open removes */
 
 /* Opens the directory `path` (made, with mode 0700, if only its last part is missing) for the exclusive use of this
  * process: a lock on the file LOCK in it is held until the disk is closed or the process ends, however it ends. The

@@ -306,8 +306,9 @@ bool question_is_short(const struct question *q, const struct state *state) {
     case QUESTION_FRAMEWORK_WHY:
         return !q->copies && shares_are_short(state, agents);
     case QUESTION_AGENT_ROWS:
+    case QUESTION_MACHINES:
         written = agents;
-        passed = 2 * agents;
+        passed = (q->kind == QUESTION_MACHINES ? COMPARED : 2) * agents;
         break;
     case QUESTION_STACKS:
     case QUESTION_SERVICES:
@@ -343,10 +344,6 @@ bool question_is_short(const struct question *q, const struct state *state) {
         return agents <= SHORT_ROWS && reserved_count(state) <= SHORT_ROWS;
     case QUESTION_OPERATIONS:
         written = COMPARED * state_operation_count(state);
-        break;
-    case QUESTION_MACHINES:
-        written = agents;
-        passed = COMPARED * agents;
         break;
     case QUESTION_FRAMEWORK_ROWS:
         written = frameworks_count(state);
