@@ -64,11 +64,11 @@ class Includes(unittest.TestCase):
         self.assertEqual(check_includes.order_faults(Rules().directories), [])
         self.assertIn("from a to b points up", check_includes.order_faults({"a": ["b"], "b": ["a"]})[0])
 
-    def test_the_rules_keep_to_the_eight_layers(self):
+    def test_the_rules_keep_to_the_nine_layers(self):
         layers = Rules().layers
         self.assertEqual(sorted(layers), sorted(path.name for path in (check_includes.TOP / "src").glob("*/")
                                                 if path.is_dir()))
-        self.assertEqual(len(layers), 8)
+        self.assertEqual(len(layers), 9)
         self.assertEqual(check_includes.layer_faults(layers, {"agent/a": ["agent/b", "net/operator"]}), [])
         self.assertIn("may not use", check_includes.layer_faults(layers, {"agent/a": ["scheduler/state"]})[0])
         self.assertIn("no layer", check_includes.layer_faults(layers, {"ninth": ["base"]})[0])

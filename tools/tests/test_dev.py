@@ -13,7 +13,7 @@ COMMANDS = re.findall(r"^(sim \|.*)\) ;;", (TOP / "dev").read_text(), re.M)[0].s
 SETS = re.findall(r"^    (\w+)[ )]", (TOP / "tools/dev/deps.sh").read_text().partition("esac")[0].partition(" in\n")[2],
                   re.M)
 SERVICES = {"docker-registry", "etcd-server", "iperf3", "keepalived", "man-db", "munge", "podman", "slurm-client",
-            "slurmctld", "slurmd"}
+            "slurmctld", "slurmd", "openssh-server"}
 
 
 @pytest.fixture
