@@ -21,6 +21,7 @@ struct sim_file {
     uint8_t *data, *safe; /* both of `cap` bytes, zero behind their sizes */
     bool *dirty;          /* one a sector */
     size_t size, safe_size, cap;
+    uint64_t bad_end; /* the offset after an unreadable byte; 0 if there is none */
 };
 
 enum change_kind { CHANGE_CREATE, CHANGE_RENAME, CHANGE_REMOVE };
@@ -35,6 +36,7 @@ struct item {
     uint64_t id;
     enum sim_disk_kind kind;
     struct disk_job *job;
+    bool worked;
     char name[DISK_NAME_MAX];
     uint64_t offset;
     uint8_t *bytes; /* copied: the user may free its buffer when it is abandoned */
@@ -55,6 +57,7 @@ struct sim_disk {
     uint64_t next_id, steps, countdown, capacity, failures, refusals, filled;
     enum sim_disk_fault fault;
     bool dead, forgetful;
+    const char *corrupts;
     void (*notify)(void *data, uint64_t id, enum sim_disk_kind kind, size_t len);
     void *notify_data;
 };
@@ -227,6 +230,7 @@ static int op_read(struct disk *face, const char *name, uint64_t offset, void *b
     if (!f) return err_set(err, ERR_NOT_FOUND, "%s: no such file", name);
     size_t n = offset >= f->size ? 0 : f->size - offset;
     if (n > len) n = len;
+    if (offset < f->bad_end && f->bad_end <= offset + n) return err_set(err, ERR_IO, "%s: input/output error", name);
     if (n) memcpy(buf, f->data + offset, n);
     *ret_len = n;
     return 0;
@@ -294,6 +298,10 @@ static int op_sync(struct disk *face, const char *name, struct err *err) {
     if (rv < 0) return rv;
     struct sim_file *f = file_find(d, name);
     if (!f) return err_set(err, ERR_NOT_FOUND, "%s: no such file", name);
+    if (d->corrupts && strcmp(d->corrupts, name) == 0 && f->size > 20) {
+        f->data[20] ^= 1;
+        d->corrupts = NULL;
+    }
     file_make_safe(f);
     return 0;
 }
@@ -387,6 +395,7 @@ static void op_close(struct disk *face) {
 static const struct disk_ops ops = {.write = op_write,
                                     .run = op_run,
                                     .read = op_read,
+                                    .read_uncached = op_read,
                                     .size = op_size,
                                     .list = op_list,
                                     .create = op_create,
@@ -446,7 +455,21 @@ struct sim_disk *sim_disk_copy(const struct sim_disk *d, uint64_t seed) {
         file_reserve(g, f->size);
         if (f->size) memcpy(g->data, f->data, f->size);
         g->size = f->size;
+        g->bad_end = f->bad_end;
         if (g->cap) file_make_safe(g);
+    }
+    return copy;
+}
+
+struct sim_disk *sim_disk_copy_durable(const struct sim_disk *d) {
+    struct sim_disk *copy = sim_disk_copy(d, 1);
+    for (size_t i = 0; i < copy->n_files; i++) {
+        struct sim_file *g = copy->files[i];
+        const struct sim_file *f = file_find(d, g->name);
+        if (g->size == 0) continue;
+        memcpy(g->data, f->safe, g->size);
+        if (f->safe_size < g->size) g->size = f->safe_size;
+        file_make_safe(g);
     }
     return copy;
 }
@@ -501,9 +524,18 @@ void sim_disk_step(struct sim_disk *d, size_t i) {
         return;
     }
     struct disk_job *job = d->pending[i].job;
+    bool worked = d->pending[i].worked;
     pending_drop(d, i);
-    job->work(job->data);
+    if (!worked) job->work(job->data);
     if (!d->dead) job->done(job->data);
+}
+
+void sim_disk_work(struct sim_disk *d, size_t i) {
+    CHECK(i < d->n_pending);
+    struct item *item = &d->pending[i];
+    if (d->dead || item->kind != SIM_DISK_JOB || item->worked) return;
+    item->worked = true;
+    item->job->work(item->job->data);
 }
 
 size_t sim_disk_pump(struct sim_disk *d, size_t max) {
@@ -669,6 +701,24 @@ void sim_disk_delete(struct sim_disk *d, const char *name) {
     if (!f) return;
     f->visible = false;
     journal_commit(d);
+}
+
+void sim_disk_truncate(struct sim_disk *d, const char *name, size_t size) {
+    struct sim_file *f = file_find(d, name);
+    CHECK(f && size < f->size);
+    memset(f->data + size, 0, f->size - size);
+    f->size = size;
+    file_make_safe(f);
+}
+
+void sim_disk_set_bad_sector(struct sim_disk *d, const char *name, uint64_t offset) {
+    struct sim_file *f = file_find(d, name);
+    CHECK(f && offset < f->size);
+    f->bad_end = offset + 1;
+}
+
+void sim_disk_corrupt_next_sync(struct sim_disk *d, const char *name) {
+    d->corrupts = name;
 }
 
 static int name_compare(const void *a, const void *b) {

@@ -31,6 +31,8 @@ enum sim_disk_kind sim_disk_kind_at(const struct sim_disk *d, size_t i);
 size_t sim_disk_bytes_at(const struct sim_disk *d, size_t i); /* length of a pending write, 0 for a job */
 /* Completes the i-th pending item: makes the write durable (or runs the job), then calls back. */
 void sim_disk_step(struct sim_disk *d, size_t i);
+/* Runs the work of the i-th item if it is a job, and leaves its callback pending, as a thread pool does. */
+void sim_disk_work(struct sim_disk *d, size_t i);
 /* Steps the oldest until nothing is pending or `max` steps were made; returns the number of steps. */
 size_t sim_disk_pump(struct sim_disk *d, size_t max);
 /* Called (inside disk_write or disk_run) whenever an item becomes pending, so that a simulation can schedule its
@@ -74,6 +76,13 @@ void sim_disk_flip(struct sim_disk *d, const char *name, uint64_t offset, unsign
 void sim_disk_poke(struct sim_disk *d, const char *name, uint64_t offset, const void *data, size_t len);
 const uint8_t *sim_disk_data(const struct sim_disk *d, const char *name, size_t *ret_len); /* NULL: no such file */
 void sim_disk_delete(struct sim_disk *d, const char *name); /* durably; of a missing file: nothing */
+void sim_disk_truncate(struct sim_disk *d, const char *name, size_t size);
+/* Reads that include this byte fail with ERR_IO, also after the file is renamed. */
+void sim_disk_set_bad_sector(struct sim_disk *d, const char *name, uint64_t offset);
+/* The next sync of a file with this name reports success, but flips a bit in its header. NULL cancels that. */
+void sim_disk_corrupt_next_sync(struct sim_disk *d, const char *name);
+/* Returns what a power cut would leave if no unsynced data reached the disk. Names are copied as they are. */
+struct sim_disk *sim_disk_copy_durable(const struct sim_disk *d);
 /* Names, sorted; returns how many there are; fills at most `max`. */
 size_t sim_disk_names(const struct sim_disk *d, char (*ret)[DISK_NAME_MAX], size_t max);
 

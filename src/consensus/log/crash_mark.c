@@ -3,6 +3,7 @@
  * fdatasync, sigaction, raise. */
 #include "consensus/log/crash_mark.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <pthread.h>
@@ -128,9 +129,10 @@ int crash_mark_open(const char *dir, struct disk *disk, const struct identity *i
     if (!mark) return err_set(err, ERR_NOMEM, "out of memory");
     mark->fd = -1;
     block_prepare(mark, identity, version);
+    errno = 0;
     int rc = disk_read(disk, CRASH_FILE, 0, block, sizeof block, &n, err);
     if (rc == 0 && n == sizeof block) block_read(block, mark, &mark->found);
-    bool fresh = rc == ERR_NOT_FOUND || (rc == 0 && n != sizeof block);
+    bool fresh = rc == ERR_NOT_FOUND || (rc == ERR_IO && errno == EIO) || (rc == 0 && n != sizeof block);
     if (fresh || (rc == 0 && clear && mark->found.count > 0)) {
         mark->found = (struct crash_found){0};
         block_finish(mark->block, &mark->found);

@@ -53,6 +53,10 @@ struct disk_ops {
     /* Reads up to `len` bytes from `offset`; fewer only at the end of the file. */
     int (*read)(struct disk *d, const char *name, uint64_t offset, void *buf, size_t len, size_t *ret_len,
                 struct err *err);
+    /* As `read`, but from the device instead of the page cache. Offset, length and address are multiples of DISK_BLOCK.
+     * ERR_BUSY: the process is short of descriptors or memory, which says nothing about the file. */
+    int (*read_uncached)(struct disk *d, const char *name, uint64_t offset, void *buf, size_t len, size_t *ret_len,
+                         struct err *err);
     int (*size)(struct disk *d, const char *name, uint64_t *ret_size, struct err *err);
     /* Calls cb for every file, in no particular order. */
     int (*list)(struct disk *d, void (*cb)(void *data, const char *name), void *data, struct err *err);
@@ -97,6 +101,10 @@ static inline void disk_run(struct disk *d, struct disk_job *job) {
 static inline int disk_read(struct disk *d, const char *name, uint64_t offset, void *buf, size_t len, size_t *ret_len,
                             struct err *err) {
     return d->ops->read(d, name, offset, buf, len, ret_len, err);
+}
+static inline int disk_read_uncached(struct disk *d, const char *name, uint64_t offset, void *buf, size_t len,
+                                     size_t *ret_len, struct err *err) {
+    return d->ops->read_uncached(d, name, offset, buf, len, ret_len, err);
 }
 static inline int disk_size(struct disk *d, const char *name, uint64_t *ret_size, struct err *err) {
     return d->ops->size(d, name, ret_size, err);

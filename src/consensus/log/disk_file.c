@@ -225,6 +225,36 @@ static int op_read(struct disk *face, const char *name, uint64_t offset, void *b
     return rc;
 }
 
+/* Returns 0 or an errno value. Without O_DIRECT, it evicts the file from the page cache before reading. */
+static int device_read(int dir, const char *name, bool direct, uint64_t offset, uint8_t *buf, size_t len,
+                       size_t *ret_len) {
+    int fd = openat(dir, name, O_RDONLY | O_CLOEXEC | (direct ? O_DIRECT : 0));
+    if (fd < 0) return errno;
+    if (!direct) (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    int sys = 0;
+    *ret_len = 0;
+    while (*ret_len < len) {
+        ssize_t n = pread(fd, buf + *ret_len, len - *ret_len, (off_t)(offset + *ret_len));
+        if (n < 0 && errno == EINTR) continue;
+        if (n < 0) sys = errno;
+        if (n <= 0) break;
+        *ret_len += (size_t)n;
+    }
+    (void)close(fd);
+    return sys;
+}
+
+static int op_read_uncached(struct disk *face, const char *name, uint64_t offset, void *buf, size_t len,
+                            size_t *ret_len, struct err *err) {
+    struct disk_file *d = self(face);
+    CHECK(offset % DISK_BLOCK == 0 && len % DISK_BLOCK == 0 && (uintptr_t)buf % DISK_BLOCK == 0);
+    int sys = device_read(d->dir, name, true, offset, buf, len, ret_len);
+    if (sys == EINVAL || sys == EOPNOTSUPP) sys = device_read(d->dir, name, false, offset, buf, len, ret_len);
+    if (sys == EMFILE || sys == ENFILE || sys == ENOMEM || sys == EINTR || sys == EAGAIN)
+        return err_set(err, ERR_BUSY, "read %s: %s", name, strerror(sys));
+    return sys == 0 ? 0 : err_sys(err, sys, "read %s", name);
+}
+
 static int op_size(struct disk *face, const char *name, uint64_t *ret_size, struct err *err) {
     struct disk_file *d = self(face);
     struct stat st;
@@ -447,6 +477,7 @@ static void op_close(struct disk *face) {
 static const struct disk_ops ops = {.write = op_write,
                                     .run = op_run,
                                     .read = op_read,
+                                    .read_uncached = op_read_uncached,
                                     .size = op_size,
                                     .list = op_list,
                                     .create = op_create,

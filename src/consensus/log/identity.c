@@ -17,7 +17,6 @@
 #include "consensus/log/wal_format.h"
 
 #define MAGIC       UINT64_C(0x314449564c434e43) /* "CNCLVID1" */
-#define FILE_SIZE   64u
 #define CRC_AT      60u /* in every format the sum is the last four bytes of the file, over all before it */
 #define VERSION_AT  8u  /* and magic and format are the first twelve */
 #define FILE_LARGER 4096u
@@ -27,8 +26,8 @@
 static const struct format directory_format = {"the directory", "format", .oldest = 3, .newest = IDENTITY_FORMAT,
                                                .converted = 1};
 
-static void identity_encode(const struct identity *id, uint8_t bytes[FILE_SIZE]) {
-    memset(bytes, 0, FILE_SIZE);
+void identity_encode(const struct identity *id, uint8_t bytes[IDENTITY_FILE_BYTES]) {
+    memset(bytes, 0, IDENTITY_FILE_BYTES);
     store_u64(bytes, MAGIC);
     store_u32(bytes + VERSION_AT, IDENTITY_FORMAT);
     memcpy(bytes + 16, id->cluster_id, 16);
@@ -90,7 +89,7 @@ static int identity_look(struct disk *disk, struct identity *ret, struct err *er
     if (load_u32(bytes + n - 4) != crc32c(0, bytes, n - 4)) return damaged(n - 4, "checksum mismatch", err);
     rc = format_check(&directory_format, load_u32(bytes + VERSION_AT), err);
     if (rc != 0) return rc;
-    if (n != FILE_SIZE) return damaged(0, "invalid file size", err);
+    if (n != IDENTITY_FILE_BYTES) return damaged(0, "invalid file size", err);
     memcpy(ret->cluster_id, bytes + 16, 16);
     ret->node_id = load_u64(bytes + 32);
     ret->created_ms = load_u64(bytes + 40);
@@ -141,7 +140,7 @@ int identity_check(struct disk *disk, const struct identity *want, struct err *e
 
 int identity_format(struct disk *disk, const struct identity *identity, struct err *err) {
     struct identity found;
-    uint8_t bytes[FILE_SIZE];
+    uint8_t bytes[IDENTITY_FILE_BYTES];
     CHECK(identity->node_id != 0 && identity->directory != 0);
     int rc = identity_look(disk, &found, err);
     if (rc == 0) return err_set(err, ERR_EXISTS, "the directory already belongs to node %" PRIu64, found.node_id);

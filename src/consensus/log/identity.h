@@ -15,8 +15,9 @@
 #include "consensus/log/disk.h"
 #include "consensus/log/fault.h"
 
-#define IDENTITY_FILE   "identity"
-#define IDENTITY_FORMAT 3u /* of all files of the directory together */
+#define IDENTITY_FILE       "identity"
+#define IDENTITY_FILE_BYTES 64u
+#define IDENTITY_FORMAT     3u /* of all files of the directory together */
 
 /* A file that is there while a tool still makes the directory (archive_found). No master starts beside it. */
 #define IDENTITY_UNFINISHED "UNFINISHED"
@@ -28,6 +29,9 @@ struct identity {
     uint64_t directory;  /* random, another one for each directory; by it the other members know ours. Never 0 */
     bool joined;         /* its node was to be added to a cluster: it never bootstraps one itself */
 };
+
+/* Writes the content of the file. */
+void identity_encode(const struct identity *id, uint8_t bytes[IDENTITY_FILE_BYTES]);
 
 /* Reads and checks the file by itself. ERR_NOT_FOUND: the directory is pristine (nothing but what a crash in
  * identity_format leaves). ERR_CORRUPT: damaged, missing beside data, or beside IDENTITY_UNFINISHED. ERR_INCOMPATIBLE:

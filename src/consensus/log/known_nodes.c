@@ -51,10 +51,14 @@ static bool slot_decode(const uint8_t block[DISK_BLOCK], struct known_nodes *p) 
     return true;
 }
 
+void known_nodes_encode(const struct known_nodes *p, uint8_t ret[KNOWN_NODES_FILE_BYTES]) {
+    slot_encode(p, ret);
+    memcpy(ret + DISK_BLOCK, ret, DISK_BLOCK);
+}
+
 static int file_make(struct known_nodes *p, struct err *err) {
     uint8_t both[SLOTS * DISK_BLOCK];
-    slot_encode(p, both);
-    memcpy(both + DISK_BLOCK, both, DISK_BLOCK);
+    known_nodes_encode(p, both);
     return disk_replace(p->disk, KNOWN_NODES_FILE, both, sizeof both, err);
 }
 

@@ -27,6 +27,8 @@
 #define KNOWN_NODES_FILE "known_nodes"
 #define KNOWN_NODES_MAX  128u /* ids remembered; beyond it those that are no members any more are forgotten */
 
+#define KNOWN_NODES_FILE_BYTES (2 * DISK_BLOCK)
+
 struct known_node {
     uint64_t id, directory;
 };
@@ -39,6 +41,9 @@ struct known_nodes {
     uint32_t count;
     struct known_node nodes[KNOWN_NODES_MAX];
 };
+
+/* Writes the content that the file has between two changes. */
+void known_nodes_encode(const struct known_nodes *known_nodes, uint8_t ret[KNOWN_NODES_FILE_BYTES]);
 
 /* Makes the file of a new directory: nobody met, not admitted. Durable and atomic. */
 int known_nodes_format(struct disk *disk, const struct identity *identity, struct err *err);

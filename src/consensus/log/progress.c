@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "consensus/log/progress.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "base/buf.h"
@@ -11,6 +12,7 @@
 #define CRC_AT          12u
 #define MEMBERS_AT      80u
 #define MEMBER_BYTES    40u
+#define LEADER_SEEN_AT  (MEMBERS_AT + PROGRESS_MEMBERS_MAX * MEMBER_BYTES)
 
 static struct progress_member *member_of(struct progress *p, uint64_t id) {
     for (uint32_t i = 0; i < p->count; i++)
@@ -46,6 +48,7 @@ void progress_encode(const struct identity *identity, const struct progress *p, 
     store_u64(ret + 56, p->applied.term);
     store_u32(ret + 64, p->count);
     store_u64(ret + 72, p->leader);
+    store_u64(ret + LEADER_SEEN_AT, p->leader_seen_wall_ms);
     for (uint32_t i = 0; i < p->count; i++) {
         uint8_t *at = ret + MEMBERS_AT + i * MEMBER_BYTES;
         store_u64(at, p->members[i].id);
@@ -71,6 +74,7 @@ bool progress_decode(const struct identity *identity, const uint8_t block[DISK_B
         return false;
     ret->applied = (struct log_place){load_u64(block + 48), load_u64(block + 56)};
     ret->leader = load_u64(block + 72);
+    ret->leader_seen_wall_ms = load_u64(block + LEADER_SEEN_AT);
     ret->count = count;
     for (uint32_t i = 0; i < count; i++) {
         const uint8_t *at = block + MEMBERS_AT + i * MEMBER_BYTES;
@@ -86,8 +90,9 @@ int progress_read(struct disk *disk, const struct identity *identity, struct pro
     uint8_t block[DISK_BLOCK];
     size_t len = 0;
     *ret = (struct progress){0};
+    errno = 0;
     int rc = disk_read(disk, PROGRESS_FILE, 0, block, sizeof block, &len, err);
-    if (rc == ERR_NOT_FOUND) return 0;
+    if (rc == ERR_NOT_FOUND || (rc == ERR_IO && errno == EIO)) return 0; /* a bad sector is damage too */
     if (rc == 0 && len == sizeof block) (void)progress_decode(identity, block, ret);
     return rc;
 }

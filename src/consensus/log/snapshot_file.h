@@ -53,6 +53,8 @@ int snapshot_writer_new(struct disk *disk, const uint8_t cluster_id[16], const s
                         struct snapshot_writer **ret, struct err *err);
 /* The next bytes of the state. ERR_LIMIT: no space, or over SNAPSHOT_STATE_MAX. After an error only free it. */
 int snapshot_writer_data(struct snapshot_writer *w, const void *data, size_t len, struct err *err);
+/* Makes snapshot_writer_end read the file back from the device before renaming it. `cluster_id` is borrowed. */
+void snapshot_writer_verify(struct snapshot_writer *w, const uint8_t cluster_id[16]);
 /* There are no more: durable, also its name, on return. */
 int snapshot_writer_end(struct snapshot_writer *w, struct err *err);
 /* Removes the file if it was not ended. NULL is harmless, here and below. */

@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "consensus/log/file_check.h"
 #include "consensus/log/snapshot_file.h"
 #include "consensus/log/snapshot_format.h"
 
@@ -13,7 +14,8 @@ struct snapshot_writer {
     struct disk *disk;
     struct snapshot_id id;
     bool ended;
-    uint8_t *plain; /* the chunk that is being filled */
+    const uint8_t *verify_cluster_id; /* NULL: the file is not read back */
+    uint8_t *plain;                   /* the chunk that is being filled */
     size_t filled;
     uint8_t *packed; /* chunk header and frame */
     size_t packed_cap;
@@ -130,6 +132,10 @@ int snapshot_writer_data(struct snapshot_writer *w, const void *data, size_t len
     return 0;
 }
 
+void snapshot_writer_verify(struct snapshot_writer *w, const uint8_t cluster_id[16]) {
+    w->verify_cluster_id = cluster_id;
+}
+
 int snapshot_writer_end(struct snapshot_writer *w, struct err *err) {
     uint8_t bytes[SNAPSHOT_FOOTER_SIZE];
     char name[DISK_NAME_MAX];
@@ -143,6 +149,11 @@ int snapshot_writer_end(struct snapshot_writer *w, struct err *err) {
     snapshot_footer_encode(&f, bytes);
     rc = put(w, bytes, sizeof bytes, err);
     if (rc == 0) rc = disk_sync(w->disk, SNAPSHOT_TEMP, err);
+    if (rc == 0 && w->verify_cluster_id) {
+        struct file_check check;
+        file_check_snapshot(&check, SNAPSHOT_TEMP, w->verify_cluster_id, &w->id);
+        rc = file_check_read_back(&check, w->disk, err);
+    }
     snapshot_name(&w->id, name);
     if (rc == 0) rc = disk_rename(w->disk, SNAPSHOT_TEMP, name, err);
     if (rc == 0) rc = disk_sync_dir(w->disk, err);

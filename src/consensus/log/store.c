@@ -98,6 +98,7 @@ static void store_free(struct store *s) {
     if (s->wal) wal_free(s->wal);
     store_snapshots_cancel(s);
     store_transfers_free(s);
+    file_check_done(&s->scrub.check);
     free(s->records);
     free(s);
     if (closed) closed(data);
@@ -105,7 +106,7 @@ static void store_free(struct store *s) {
 
 void store_close_try(struct store *s) {
     if (!s->closing || s->depth > 0 || (s->wal && !wal_idle(s->wal)) || !queue_empty(&s->gets)) return;
-    if (s->put.running || s->note.running || !store_transfers_idle(s)) return;
+    if (s->put.running || s->note.running || s->scrub.running || !store_transfers_idle(s)) return;
     store_free(s);
 }
 

@@ -8,7 +8,7 @@
  *
  * A write that fails is never reported upward: `fatal` is called, and from then on nothing completes. Restart is the
  * recovery. The only exception is a snapshot of ours (trailing > 0) that finds no space: it completes with
- * RAFT_NOSPACE and changes nothing.
+ * RAFT_NOSPACE and changes nothing. While the store needs a repair (store_scrub.h), that holds for any error.
  *
  * Return values are libraft's (0 or a positive RAFT_*), except where `struct err` is a parameter. */
 #ifndef CONCLAVE_CONSENSUS_STORE_H

@@ -5,9 +5,11 @@
 
 #include "base/buf.h"
 #include "base/queue.h"
+#include "consensus/log/file_check.h"
 #include "consensus/log/identity.h"
 #include "consensus/log/snapshot_file.h"
 #include "consensus/log/store.h"
+#include "consensus/log/store_scrub.h"
 #include "consensus/log/vote.h"
 #include "consensus/log/wal.h"
 
@@ -19,7 +21,8 @@ struct store_put {
     bool bits;    /* the state comes through store_snapshot_feed */
     bool ended;   /* and its end has come */
     bool given_up;
-    bool last; /* the job writes the end */
+    bool repairs; /* the store is damaged, so the file is read back before any other is removed */
+    bool last;    /* the job writes the end */
     struct disk_job job;
     unsigned trailing; /* 0: an install */
     struct raft_io_snapshot_put *req;
@@ -84,6 +87,50 @@ struct store_note {
     uint8_t block[DISK_BLOCK];
 };
 
+/* In the order of a scrub pass. The files before STORE_FILE_SEGMENT are small, and their content is in memory. */
+enum store_file {
+    STORE_FILE_IDENTITY,
+    STORE_FILE_VOTE,
+    STORE_FILE_KNOWN_NODES,
+    STORE_FILE_SEGMENT,
+    STORE_FILE_SNAPSHOT,
+    STORE_FILE_END
+};
+
+struct small_file {
+    const char *name;
+    size_t len;
+    uint8_t bytes[VOTE_FILE_BYTES];
+};
+
+struct store_scrub {
+    const struct known_nodes *known_nodes;
+    bool active;   /* a pass is in progress */
+    bool checking; /* `check` has begun */
+    bool running;  /* the job owns `check` and `result` */
+    struct disk_job job;
+    struct file_check check;
+    enum file_check_result result;
+    enum store_file kind; /* of the current file */
+    struct small_file small;
+    uint64_t seq, last_seq; /* the current segment, and the last one that existed when the pass began */
+    struct snapshot_id snapshots[SNAPSHOT_KEPT + SNAPSHOT_FILES_MAX]; /* still to be checked, last first */
+    size_t n_snapshots;
+    uint64_t snapshots_written; /* the store's count when `check` began */
+    uint64_t read_bytes;
+};
+
+struct store_repair {
+    enum { REPAIR_IDLE, REPAIR_SNAPSHOT, REPAIR_LOG } phase;
+    bool needed[STORE_FILE_END];
+    struct damaged_file {
+        enum store_file kind;
+        struct store_damage damage;
+    } files[STORE_DAMAGE_MAX]; /* for reports only, so files that do not fit are still repaired */
+    unsigned n_files;
+    struct err failure; /* of the current attempt */
+};
+
 struct store {
     struct store_config config;
     struct identity identity;
@@ -107,6 +154,10 @@ struct store {
     struct store_arrived arrived;
     struct queue leaving; /* loaders that a job is freeing */
     struct store_note note;
+    struct store_scrub scrub;
+    struct store_repair repair;
+    uint64_t snapshots_written;
+    uint64_t verified_index; /* of the newest snapshot, if it was read from the device and found intact */
 
     uint64_t torn_bytes, vote_writes, probes;
     bool probe_failed;
@@ -127,6 +178,14 @@ void store_snapshots_cancel(struct store *s);
 /* Remembers that a snapshot file is bad. */
 void store_snapshot_mark(struct store *s, const struct snapshot_id *id);
 bool store_snapshot_marked(const struct store *s, const struct snapshot_id *id);
+void store_snapshot_unmark(struct store *s, const struct snapshot_id *id);
+/* Returns true for the newest snapshot and the one before it. */
+bool store_snapshot_kept(const struct store *s, const struct snapshot_id *id);
+
+/* store_repair.c */
+/* Writes the content that a small file must have now. */
+void store_small_file(const struct store *s, enum store_file kind, struct small_file *ret);
+void store_damage_add(struct store *s, enum store_file kind, const struct file_check *check);
 
 /* store_transfer.c */
 /* Whether snapshots pass through the core as manifests, their states through loaders. */

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "consensus/log/file_repair.h"
 #include "consensus/log/store_private.h"
 
 static bool id_in(const struct snapshot_id *id, const struct snapshot_id *list, size_t n) {
@@ -24,6 +25,17 @@ void store_snapshot_mark(struct store *s, const struct snapshot_id *id) {
     if (s->n_damaged < SNAPSHOT_FILES_MAX) s->damaged[s->n_damaged++] = *id;
 }
 
+void store_snapshot_unmark(struct store *s, const struct snapshot_id *id) {
+    size_t left = 0;
+    for (size_t i = 0; i < s->n_damaged; i++)
+        if (!id_in(&s->damaged[i], id, 1)) s->damaged[left++] = s->damaged[i];
+    s->n_damaged = left;
+}
+
+bool store_snapshot_kept(const struct store *s, const struct snapshot_id *id) {
+    return id_in(id, s->snapshots, s->n_snapshots);
+}
+
 void store_snapshot_measure(struct store *s) {
     char name[DISK_NAME_MAX];
     struct err err;
@@ -36,7 +48,17 @@ void store_snapshot_measure(struct store *s) {
 
 static int prune(struct store *s) {
     struct store_put *p = &s->put;
-    return snapshot_prune(s->config.disk, p->damaged, p->n_damaged, p->in_use, p->n_in_use, &p->err);
+    struct snapshot_id written = {.index = p->snapshot->index, .term = p->snapshot->term};
+    struct snapshot_id damaged[SNAPSHOT_FILES_MAX] = {{0}};
+    size_t n = 0;
+    for (size_t i = 0; i < p->n_damaged; i++) {
+        char name[DISK_NAME_MAX];
+        if (id_in(&p->damaged[i], &written, 1)) continue; /* The new file has replaced it under the same name. */
+        damaged[n++] = p->damaged[i];
+        snapshot_name(&p->damaged[i], name);
+        if (p->repairs) (void)file_repair_set_aside(s->config.disk, name, DAMAGED_SNAPSHOT, NULL);
+    }
+    return snapshot_prune(s->config.disk, damaged, n, p->in_use, p->n_in_use, &p->err);
 }
 
 static void put_work(void *data) {
@@ -65,6 +87,7 @@ static void put_bits_work(void *data) {
     int rc = 0;
     if (!p->writer) rc = snapshot_writer_new(s->config.disk, s->config.cluster_id, p->snapshot, &p->writer, &p->err);
     if (rc == 0) rc = snapshot_writer_data(p->writer, p->work.data, p->work.len, &p->err);
+    if (rc == 0 && p->repairs) snapshot_writer_verify(p->writer, s->config.cluster_id);
     if (rc == 0 && p->last) rc = snapshot_writer_end(p->writer, &p->err);
     if (rc == 0 && p->last) rc = prune(s);
     if (rc != 0 || p->given_up) snapshot_writer_undo(p->writer);
@@ -105,10 +128,10 @@ static void put_remember(struct store *s) {
     s->snapshots[0] = id;
     s->snapshots[1] = before;
     s->n_snapshots = before.index > 0 ? 2 : 1;
-    size_t left = 0;
-    for (size_t i = 0; i < s->n_damaged; i++) /* marked while this one was being written */
-        if (!id_in(&s->damaged[i], p->damaged, p->n_damaged)) s->damaged[left++] = s->damaged[i];
-    s->n_damaged = left;
+    for (size_t i = 0; i < p->n_damaged; i++) /* Those that were marked during the last job stay marked. */
+        store_snapshot_unmark(s, &p->damaged[i]);
+    s->snapshots_written++;
+    s->verified_index = p->repairs ? id.index : 0;
     store_snapshot_measure(s);
 }
 
@@ -129,6 +152,11 @@ static void put_done(void *data) {
         return;
     }
     if (s->dead) return;
+    if (p->status != 0 && p->repairs) { /* Exiting would discard the only intact state, which is in memory. */
+        s->repair.failure = p->err;
+        put_finish(s, store_raft_code(p->status));
+        return;
+    }
     if (p->status == ERR_LIMIT && p->trailing > 0) {
         put_finish(s, RAFT_NOSPACE);
         return;
@@ -151,6 +179,7 @@ static void put_start(struct store *s, void (*work)(void *data), void (*done)(vo
     struct store_put *p = &s->put;
     memcpy(p->damaged, s->damaged, sizeof p->damaged);
     p->n_damaged = s->n_damaged;
+    p->repairs = p->bits && store_needs_repair(s);
     p->n_in_use = store_snapshots_in_use(s, p->in_use);
     p->running = true;
     p->job = (struct disk_job){.work = work, .done = done, .data = s};

@@ -47,11 +47,15 @@ static bool slot_ours(const struct identity *identity, const uint8_t block[DISK_
     return memcmp(block + 16, identity->cluster_id, 16) == 0 && load_u64(block + 32) == identity->node_id;
 }
 
+void vote_encode(const struct identity *identity, const struct vote *vote, uint8_t ret[VOTE_FILE_BYTES]) {
+    slot_encode(identity, vote, ret);
+    slot_encode(identity, vote, ret + DISK_BLOCK);
+}
+
 int vote_format(struct disk *disk, const struct identity *identity, struct err *err) {
     uint8_t both[SLOTS * DISK_BLOCK];
     struct vote v = {.version = 1};
-    slot_encode(identity, &v, both);
-    slot_encode(identity, &v, both + DISK_BLOCK);
+    vote_encode(identity, &v, both);
     return disk_replace(disk, VOTE_FILE, both, sizeof both, err);
 }
 

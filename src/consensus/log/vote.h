@@ -29,7 +29,8 @@
 #include "consensus/log/fault.h"
 #include "consensus/log/identity.h"
 
-#define VOTE_FILE "vote"
+#define VOTE_FILE       "vote"
+#define VOTE_FILE_BYTES (2 * DISK_BLOCK)
 
 struct vote {
     uint64_t version; /* counts changes, from 1 */
@@ -47,6 +48,9 @@ enum vote_mark {
     VOTE_MARK_DIVERGED = 1u << 1, /* its state differed from the majority's: it must not start as it is */
     VOTE_MARK_REPLACED = 1u << 2, /* a leader lacked what was applied here: --reinstall gives that up */
 };
+
+/* Writes the content that the file has after `vote` was stored. */
+void vote_encode(const struct identity *identity, const struct vote *vote, uint8_t ret[VOTE_FILE_BYTES]);
 
 /* Makes the file of a new directory (term 0, version 1), durably and atomically. */
 int vote_format(struct disk *disk, const struct identity *identity, struct err *err);

@@ -93,7 +93,7 @@ static struct wal_group *group_new(struct wal *w) {
 /* The group that takes a record of `size` bytes; NULL: no memory. */
 static struct wal_group *group_for(struct wal *w, size_t size) {
     struct wal_group *g = w->tail;
-    bool open = g && g != w->in_flight && wal_group_size(g->length + size) <= group_max(w);
+    bool open = g && g != w->in_flight && g != w->rewrite.after && wal_group_size(g->length + size) <= group_max(w);
     if (!open) g = group_new(w);
     return g && group_grow(w, g, wal_group_size(g->length + size)) ? g : NULL;
 }
@@ -250,7 +250,12 @@ static bool segment_ends(struct wal *w, const struct wal_group *g) {
 
 void wal_pump(struct wal *w) {
     struct wal_group *g = w->head;
-    if (w->writing || w->dead || w->stopped || !g) return;
+    if (w->writing || w->dead || w->stopped) return;
+    if (w->rewrite.image && !w->rewrite.after) {
+        wal_rewrite_run(w);
+        return;
+    }
+    if (!g) return;
     bool full = w->seq && !w->final && segment_ends(w, g);
     bool roll = w->seq == 0 || w->final || full;
     if (roll && !w->next_ready) {
@@ -277,8 +282,13 @@ static bool segment_opened(struct wal *w) {
         w->cap_segments = cap;
     }
     const struct wal_segment_header *h = &w->segment_header;
-    w->segments[w->n_segments++] = (struct wal_segment){
-        .seq = h->seq, .bytes = h->bytes, .nonce = h->nonce, .first_index = h->first_index, .bare = w->next_bare};
+    w->segments[w->n_segments++] = (struct wal_segment){.seq = h->seq,
+                                                        .bytes = h->bytes,
+                                                        .nonce = h->nonce,
+                                                        .first_index = h->first_index,
+                                                        .bare = w->next_bare,
+                                                        .damaged = w->next_damaged};
+    w->next_damaged = false;
     w->seq = h->seq;
     w->offset = DISK_BLOCK;
     w->final = false;
@@ -296,6 +306,7 @@ static void group_durable(struct wal *w, const struct wal_group *g) {
     w->pending_bytes -= g->length;
     w->entries += g->entries;
     CHECK(w->head == g);
+    if (w->rewrite.after == g) w->rewrite.after = NULL;
     w->head = g->next;
     if (!w->head) w->tail = NULL;
 }
@@ -358,7 +369,7 @@ void wal_tick(struct wal *w, uint64_t now_ms) {
     if (w->dead || w->stopped) return;
     wal_pool_run(w);
     wal_pump(w);
-    if (w->writing || w->head || w->sealed || w->final || w->seq == 0) return;
+    if (w->writing || w->head || w->rewrite.image || w->sealed || w->final || w->seq == 0) return;
     if (now_ms - w->idle_since_ms < w->config.seal_after_ms) return;
     bool last_block = w->offset + DISK_BLOCK == segment_last(w)->bytes;
     if (last_block && !w->next_ready) return;
@@ -403,6 +414,7 @@ static void list_free(struct wal_group *g) {
 void wal_free(struct wal *w) {
     list_free(w->head);
     list_free(w->kept);
+    wal_rewrite_free(w);
     wal_terms_done(&w->terms);
     free(w->segments);
     free(w->seal);
@@ -475,6 +487,8 @@ int wal_open(const struct wal_config *config, struct wal_scan *scan, struct wal 
     w->n_spares = w->pool.n_spares;
     w->seq = scan->n_segments ? scan->segments[scan->n_segments - 1].seq : 0;
     int rc = next_segment_take(w, scan, err);
+    if (rc == 0 && scan->n_segments > 0 && scan->segments[0].base)
+        rc = wal_remove_obsolete(config->disk, scan->segments[0].seq, err);
     if (rc != 0) {
         wal_free(w);
         return rc;

@@ -81,6 +81,28 @@ uint64_t wal_room(const struct wal *w);
 /* Writes the file name of the i-th segment in use. Returns false if there are fewer. */
 bool wal_segment_file(const struct wal *w, size_t i, char ret[DISK_NAME_MAX]);
 
+/* ---- scrubbing and repair (wal_rewrite.c) ---- */
+
+/* The part of a segment file that is durable, and will not change while the file belongs to the log. */
+struct wal_extent {
+    uint64_t seq, nonce, bytes;
+    uint64_t written; /* groups fill the file up to this offset, or up to a FINAL group; 0 in the prepared file */
+};
+/* Finds the first file of the log whose sequence number is at least `seq`. The prepared file is included. */
+bool wal_extent_from(const struct wal *w, uint64_t seq, struct wal_extent *ret);
+/* Returns false if the file no longer belongs to the log. A file leaves the log before it is renamed or removed. */
+bool wal_mark_damaged(struct wal *w, uint64_t seq);
+bool wal_damaged(const struct wal *w);
+
+typedef struct wal_record (*wal_entry_cb)(void *ctx, uint64_t index);
+/* Atomically replaces all segments with one that holds the entries after `index`, whose term is `term`. A verified
+ * snapshot must cover the earlier entries. `entry` supplies each entry up to wal_last before the call returns. */
+int wal_rewrite(struct wal *w, uint64_t index, uint64_t term, wal_entry_cb entry, void *ctx, struct err *err);
+/* Returns true until a rewrite has ended, and all files that have left the log are gone. */
+bool wal_replacing_files(const struct wal *w);
+/* Returns why the last rewrite failed, in which case the old segments remain in use. */
+const struct err *wal_rewrite_error(const struct wal *w);
+
 struct wal_stats {
     uint64_t groups, seals, entries, bytes; /* since open */
     uint64_t pending_bytes, file_bytes, stalled_ms;

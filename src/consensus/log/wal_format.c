@@ -62,6 +62,7 @@ void wal_segment_header_encode(const struct wal_segment_header *h, uint8_t block
     store_u64(block + 64, h->prev_term);
     store_u64(block + 72, h->prev_number);
     store_u32(block + 80, h->prev_crc);
+    store_u32(block + 84, h->base);
     store_u64(block + 88, h->bytes);
     store_u32(block + CRC_AT, crc32c(0, block, DISK_BLOCK)); /* over the block with a zero sum */
 }
@@ -82,6 +83,7 @@ int wal_segment_header_decode(const uint8_t block[DISK_BLOCK], struct wal_segmen
     ret->prev_term = load_u64(block + 64);
     ret->prev_number = load_u64(block + 72);
     ret->prev_crc = load_u32(block + 80);
+    ret->base = load_u32(block + 84) == 1;
     ret->bytes = load_u64(block + 88);
     return 0;
 }

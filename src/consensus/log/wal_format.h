@@ -34,6 +34,7 @@ struct wal_segment_header {
     uint64_t prev_number; /* of the last group of the segment before, 0 if none */
     uint32_t prev_crc;    /* header sum of that group */
     uint64_t bytes;       /* of the file */
+    bool base;            /* a repair wrote the whole log into it, so all earlier segments are obsolete */
 };
 
 enum wal_group_flag {

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What wal.c (appending and writing) and wal_pool.c (segment files) share; nobody else includes it. */
+ * What wal.c (appending and writing), wal_pool.c (segment files) and wal_rewrite.c (repair) share. */
 #ifndef CONCLAVE_CONSENSUS_WAL_PRIVATE_H
 #define CONCLAVE_CONSENSUS_WAL_PRIVATE_H
 
 #include "base/latency.h"
 #include "base/rng.h"
+#include "consensus/log/file_repair.h"
 #include "consensus/log/wal.h"
 #include "consensus/log/wal_terms.h"
 
@@ -50,12 +51,26 @@ struct wal_pool {
     bool busy;
     uint64_t recycle[WAL_RECYCLE_MAX];
     bool recycle_keep[WAL_RECYCLE_MAX]; /* has the right size for a spare */
+    bool recycle_damaged[WAL_RECYCLE_MAX];
     size_t n_recycle;
-    uint64_t prepare; /* seq to make ready, 0 none */
-    bool bare;        /* it is made without zeros */
+    bool recycle_base; /* the first of them is a base segment */
+    uint64_t prepare;  /* seq to make ready, 0 none */
+    bool bare;         /* it is made without zeros */
     uint64_t spares[WAL_SPARES_MAX];
     size_t n_spares;
     int status;
+    struct err err;
+};
+
+/* A base segment on its way to the disk. Its job takes the place of the pool's, so the two never overlap. */
+struct wal_rewrite {
+    uint8_t *image;          /* the whole file; NULL if no rewrite is in progress */
+    struct wal_group *after; /* the last group that was accepted before the rewrite, until it is durable */
+    struct wal_segment_header header;
+    struct wal_group_header *groups; /* the last one is a seal */
+    size_t n_groups;
+    uint64_t end; /* offset after the last group */
+    enum file_repair_result result;
     struct err err;
 };
 
@@ -78,7 +93,7 @@ struct wal {
     uint64_t start, durable_next;
     uint64_t cut;    /* entries up to here are not needed */
     bool next_ready; /* file seq + 1 is prepared */
-    bool next_bare;
+    bool next_bare, next_damaged;
     uint64_t mean_write; /* bytes, of the latest writes */
 
     /* accepted */
@@ -98,6 +113,7 @@ struct wal {
     struct wal_segment_header segment_header;
     uint8_t *seal; /* one block */
 
+    struct wal_rewrite rewrite;
     struct wal_pool pool;
     size_t n_spares; /* as of the last job's end */
     uint64_t now_ms, idle_since_ms, stalled_since_ms, retry_at_ms;
@@ -111,6 +127,11 @@ struct wal {
 void wal_pump(struct wal *w);
 /* Starts the pool's job if there is something for it to do. */
 void wal_pool_run(struct wal *w);
+/* Durably removes the segment files below a base segment. */
+int wal_remove_obsolete(struct disk *disk, uint64_t base_seq, struct err *err);
+/* Starts the rewrite's job unless the pool is busy. All earlier groups must be durable. */
+void wal_rewrite_run(struct wal *w);
+void wal_rewrite_free(struct wal *w);
 void wal_die(struct wal *w, const struct err *err);
 /* Fills in the header of a segment that begins with group `g`. */
 void wal_segment_begin(struct wal *w, const struct wal_group *g, struct wal_segment_header *ret);

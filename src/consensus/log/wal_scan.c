@@ -350,8 +350,8 @@ static int segment_begin(struct walker *w, const struct wal_segment_header *h) {
     struct wal_segment *grown = realloc(s->segments, (s->n_segments + 1) * sizeof *grown);
     if (!grown) return err_set(w->err, ERR_NOMEM, "not enough memory for the list of segments");
     s->segments = grown;
-    s->segments[s->n_segments++] =
-        (struct wal_segment){.seq = h->seq, .bytes = w->len, .nonce = h->nonce, .first_index = h->first_index};
+    s->segments[s->n_segments++] = (struct wal_segment){
+        .seq = h->seq, .bytes = w->len, .nonce = h->nonce, .first_index = h->first_index, .base = h->base};
     if (!w->begun) {
         s->start = h->first_index;
         s->start_term = h->prev_term;
@@ -383,11 +383,26 @@ static int segment_take(struct walker *w, uint64_t seq, bool last) {
     return segment_begin(w, &h);
 }
 
+/* Returns the position of the newest base segment, or 0. The walk reports any header that cannot be read here. */
+static size_t base_find(const struct walker *w) {
+    for (size_t i = w->files.n; i-- > 1;) {
+        char name[DISK_NAME_MAX];
+        uint8_t block[DISK_BLOCK];
+        struct wal_segment_header h;
+        size_t len = 0;
+        wal_segment_name(w->files.seqs[i], name);
+        if (disk_read(w->disk, name, 0, block, sizeof block, &len, NULL) != 0 || len != sizeof block) continue;
+        /* A recycled file still has the header of its previous use, with a lower sequence number. */
+        if (wal_segment_header_decode(block, &h) == 0 && h.base && h.seq == w->files.seqs[i]) return i;
+    }
+    return 0;
+}
+
 static int walk(struct walker *w) {
     struct wal_scan *s = w->scan;
     int rc = files_list(w);
     if (rc != 0) return rc;
-    for (size_t i = 0; i < w->files.n; i++) {
+    for (size_t i = base_find(w); i < w->files.n; i++) {
         rc = segment_take(w, w->files.seqs[i], i + 1 == w->files.n);
         if (rc != 0) return rc;
     }

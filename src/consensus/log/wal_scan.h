@@ -9,7 +9,9 @@
  *  - numbers, sums, indexes or terms that do not continue one another;
  *  - a FINAL group with no next file, or a missing file between two others;
  *  - for a segment whose header is bad: a second readable group in it (the header is written together with the first).
- * A bad group without any such proof is cut (torn). Older content of a recycled file has another nonce. */
+ * A bad group without any such proof is cut (torn). Older content of a recycled file has another nonce.
+ *
+ * The walk begins at the newest base segment, if there is one (wal_rewrite.c). */
 #ifndef CONCLAVE_CONSENSUS_WAL_SCAN_H
 #define CONCLAVE_CONSENSUS_WAL_SCAN_H
 
@@ -41,6 +43,8 @@ struct wal_segment {
     uint64_t first_index; /* as in its header */
     uint64_t last_live;   /* highest index in it that no later record took back; 0 none */
     bool bare;            /* some of its blocks were never written; known only to the process that made it */
+    bool base;            /* as in its header */
+    bool damaged;         /* found by scrubbing */
 };
 
 struct wal_scan {
