@@ -19,6 +19,8 @@
  * $l the leader and $d the detail. $: is a colon and the detail, if there is one. $k is "Service" or "Job". */
 #define EVENT_TYPES(X)                                                                                                 \
     X(leader_elected, false, "Master $l became the leader$:")                                                          \
+    X(election_completed, false, "$d")                                                                                 \
+    X(quorum_lost, true, "$d")                                                                                         \
     X(cluster_restored, true, "The cluster was restored from an earlier state; later events are not available")        \
     X(config_changed, false, "The configuration was changed$:")                                                        \
     X(role_changed, false, "Role $d")                                                                                  \
@@ -27,6 +29,9 @@
     X(master_replacing, true, "Master $d has failed, so a standby master will replace it as a voter")                  \
     X(master_replacement_cancelled, false, "The automatic replacement of master $d was cancelled")                     \
     X(master_demoted, true, "Master $d was demoted to a non-voter and will become a standby when it recovers")         \
+    X(master_rebalancing, false,                                                                                       \
+      "Master $d will give up its vote, to keep the voters odd in number and spread across zones")                     \
+    X(master_standby, false, "Master $d gave up its vote and is now a standby")                                        \
     X(master_promoted, false, "Master $d was promoted to a voter")                                                     \
     X(agent_registered, false, "Agent $h registered")                                                                  \
     X(agent_shutting_down, false, "Host $h is shutting down$d, and its agent is stopping its tasks")                   \
@@ -68,6 +73,7 @@
     X(job_started, false, "Job $s has a new run, $d")                                                                  \
     X(job_skipped, true, "Job $s skipped run $d because earlier runs are still in progress")                           \
     X(job_missed, true, "Job $s missed $d")                                                                            \
+    X(job_schedule_reset, true, "The clock was set back, so job $s resumes at $d")                                     \
     X(job_finished, false, "Run $d of job $s finished")                                                                \
     X(job_failed, true, "Run $d of job $s failed")                                                                     \
     X(job_cancelled, false, "Run $d of job $s was cancelled")                                                          \
@@ -134,9 +140,17 @@
     X(backup_disabled, false, "Backups were turned off")                                                               \
     X(backup_created, false, "Backup $d was created")                                                                  \
     X(backup_failed, true, "A backup operation failed: $d")                                                            \
+    X(backup_schedule_reset, true, "The clock was set back, so the $d is repeated and the schedule resumes")           \
     X(backup_resumed, false, "The cluster is restored, and backups have resumed")                                      \
     X(backup_test_passed, false, "The restore test of stack $d passed")                                                \
     X(backup_test_failed, true, "The restore test of stack $d")                                                        \
+    X(drill_started, false, "Drill $d")                                                                                \
+    X(drill_passed, false, "Drill $d")                                                                                 \
+    X(drill_failed, true, "Drill $d")                                                                                  \
+    X(drill_aborted, true, "Drill $d")                                                                                 \
+    X(problem_began, true, "$d")                                                                                       \
+    X(problem_ended, false, "$d")                                                                                      \
+    X(master_repaired, true, "$d")                                                                                     \
     X(secret_set, false, "$d was set")                                                                                 \
     X(secret_removed, false, "$d was removed")                                                                         \
     X(reservation_added, false, "$h keeps $d")                                                                         \

@@ -6,8 +6,10 @@
 #include <string.h>
 
 #include "scheduler/events/backup_news.h"
+#include "scheduler/events/incident_news.h"
 #include "scheduler/events/point_news.h"
 #include "scheduler/events/replica_news.h"
+#include "scheduler/state/drills.h"
 #include "scheduler/state/secrets.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/services/builds.h"
@@ -20,6 +22,7 @@
 #include "wire/health/agents.h"
 #include "wire/canonical.h"
 #include "wire/resources_reserved.h"
+#include "scheduler/events/clock_news.h"
 
 /* Keys of the first fields of mesos.v1.TaskStatus. */
 enum { KEY_TASK_ID = 0x0a, KEY_STATE = 0x10, KEY_DATA = 0x1a, KEY_MESSAGE = 0x22 };
@@ -399,9 +402,27 @@ static void point_events(struct event_watch *w, const struct state *state, const
     if (point_news_find(state, point, c, &news)) tell_point(w, &news);
 }
 
+static void tell_drill(struct event_watch *w, const struct state *state) {
+    static const enum cluster_event_type by_result[] = {EVENT_drill_started, EVENT_drill_passed, EVENT_drill_failed,
+                                                        EVENT_drill_aborted};
+    const struct drill *drill = state_drill_latest(state);
+    char detail[EVENT_TEXT_MAX + 1];
+    drill_describe(drill, detail, sizeof detail);
+    tell(w, by_result[drill->result], detail);
+}
+
 static void backup_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c) {
     struct point_news news;
     if (backup_news_find(state, c, &news)) tell_point(w, &news);
+}
+
+static void clock_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c) {
+    struct point_news news;
+    clock_news_make(state, c, w->future_ms, &news);
+    if (c->job_rewind)
+        tell_service(w, state_service_by_name(state, c->job_rewind->name), news.type, "%s", news.detail);
+    else
+        tell_point(w, &news);
 }
 
 static void volume_job_events(struct event_watch *w, const struct state *state, const struct volume_job *job) {
@@ -602,9 +623,9 @@ static void tell_master(struct event_watch *w, enum cluster_event_type type, uin
 
 static void tell_replacement(struct event_watch *w, const Conclave__Log__MemberReplace *c) {
     if (c->step == MEMBER_REPLACE_STEP(BEGIN))
-        tell_master(w, EVENT_master_replacing, c->id);
+        tell_master(w, c->healthy ? EVENT_master_rebalancing : EVENT_master_replacing, c->id);
     else if (c->step == MEMBER_REPLACE_STEP(DEMOTED))
-        tell_master(w, EVENT_master_demoted, c->id);
+        tell_master(w, c->healthy ? EVENT_master_standby : EVENT_master_demoted, c->id);
     else
         tell_master(w, EVENT_master_replacement_cancelled, c->id);
 }
@@ -640,6 +661,22 @@ static void tell_lease_end(struct event_watch *w) {
     tell(w, EVENT_lease_ended, w->lock);
 }
 
+static void tell_incident(struct event_watch *w, const Conclave__Log__IncidentEntry *row,
+                          const struct incident_news *news) {
+    if (row->kind == INCIDENT_SERVICE || row->kind == INCIDENT_JOB) w->next.texts[EVENT_SERVICE] = row->name;
+    if (row->kind == INCIDENT_MACHINE) w->next.texts[EVENT_AGENT] = row->subject;
+    if (*row->machine) w->next.texts[EVENT_HOST] = row->machine;
+    tell(w, news->type, news->detail);
+}
+
+static void incident_events(struct event_watch *w, const struct state *state, const Conclave__Log__IncidentChange *c) {
+    struct incident_news news;
+    for (size_t i = 0; i < c->n_entries; i++) {
+        if (incident_start_news(c->entries[i], w->active_rows >> i & 1, &news)) tell_incident(w, c->entries[i], &news);
+        if (incident_end_news(state, c->entries[i], &news)) tell_incident(w, c->entries[i], &news);
+    }
+}
+
 static void command_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c,
                            const struct outcome *outcome) {
     /* A master that the cluster began with has no record, so its removal may change nothing in the state. */
@@ -659,11 +696,14 @@ static void command_events(struct event_watch *w, const struct state *state, con
     if (c->member_promoted && state_config(state)->level >= MEMBER_REPLACE_LEVEL)
         tell_master(w, EVENT_master_promoted, c->member_promoted->id);
     if (c->lease_end) tell_lease_end(w);
+    if (c->incident_change) incident_events(w, state, c->incident_change);
     if (c->point_inventory) eviction_events(w, state, c->point_inventory);
     if (c->batch_change && w->removed_of) tell_batch_removed(w, state, c->batch_change->batch);
     agent_events(w, state, c, outcome);
     maintenance_events(w, state, c);
     backup_events(w, state, c);
+    if (c->drill_begin || (c->drill_step && c->drill_step->phase == DRILL_FINISHED)) tell_drill(w, state);
+    if (w->future_ms) clock_events(w, state, c);
     framework_events(w, state, c, outcome);
     reservation_events(w, state, c, outcome);
 }
@@ -674,7 +714,9 @@ void event_watch_before(struct event_watch *w, const struct state *state, const 
     w->rebooted = command->agent_register && registers_after_reboot(state, command->agent_register);
     w->stopped = command->task_report ? reported_stop(state, command->task_report) : NULL;
     w->compared = command->replica_step && replica_step_ends_comparison(state, command->replica_step);
+    w->future_ms = clock_news_replaced_ms(state, command);
     if (command->lease_end) lock_remember(w, state_lock_of(state, command->lease_end->task));
+    if (command->incident_change) w->active_rows = incident_rows_active(state, command->incident_change);
     if (command->batch_change) batch_remember(w, state, command);
     if (command->agent_expire) agent_remember(w, state_agent(state, command->agent_expire->agent));
 }

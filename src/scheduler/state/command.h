@@ -113,6 +113,8 @@
     X(stack_verdict, StackVerdict, 4)                                                                                  \
     X(stack_purge, StackPurge, 4)                                                                                      \
     X(tag_pulled, TagPulled, 4)                                                                                        \
+    X(voter_goal, VoterGoal, 5)                                                                                        \
+    X(member_pin, MemberPin, 5)                                                                                        \
     X(request_record, RequestRecord, 5)                                                                                \
     X(point_inventory, PointInventory, 5)                                                                              \
     X(point_remove, PointRemove, 5)                                                                                    \
@@ -126,10 +128,16 @@
     X(backup_target_remove, BackupTargetRemove, 5)                                                                     \
     X(backup_run, BackupRun, 5)                                                                                        \
     X(backup_resume, BackupResume, 5)                                                                                  \
+    X(job_rewind, JobRewind, 5)                                                                                        \
+    X(backup_key_reserve, BackupKeyReserve, 5)                                                                         \
+    X(backup_key_reveal, BackupKeyReveal, 5)                                                                           \
+    X(incident_change, IncidentChange, 5)                                                                              \
     X(backup_tested, BackupTested, 5)                                                                                  \
     X(backup_begin, BackupBegin, 5)                                                                                    \
     X(backup_end, BackupEnd, 5)                                                                                        \
     X(backup_inventory, BackupInventory, 5)                                                                            \
+    X(drill_begin, DrillBegin, 5)                                                                                      \
+    X(drill_step, DrillStep, 5)                                                                                        \
     X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route
@@ -158,6 +166,8 @@
 #define LEVEL_FIELDS(X)                                                                                                \
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
     X(log, command, 5, 5)                                                                                              \
+    X(log, member_replace, 1130, 5)                                                                                    \
+    X(log, config, 1150, 5)                                                                                            \
     X(log, config, 940, 5)                                                                                             \
     X(log, volume_remove, 940, 5)                                                                                      \
     X(log, stack_rollback, 940, 5)                                                                                     \

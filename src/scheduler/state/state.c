@@ -12,6 +12,7 @@
 #include "scheduler/state/services/service_change.h"
 #include "scheduler/state/timeline.h"
 #include "scheduler/state/volumes/volume_change.h"
+#include "scheduler/state/voter_goal.h"
 
 static void state_init(struct state *state) {
     *state = (struct state){.agent_next = 1, .framework_next = 1, .task_next = 1, .role_next = 1, .sequence_next = 1};
@@ -144,6 +145,7 @@ void state_begin_incarnation(struct state *state, uint32_t incarnation, uint64_t
     volumes_begin_incarnation(state);
     volume_jobs_begin_incarnation(state);
     backups_begin_incarnation(state);
+    drills_begin_incarnation(state);
     services_begin_incarnation(state);
     locks_begin_incarnation(state);
     batches_begin_incarnation(state);
@@ -153,6 +155,7 @@ void state_begin_members(struct state *state, bool (*keep)(void *ctx, uint64_t i
                          uint64_t highest) {
     for (uint32_t i = state->member_count; i-- > 0;)
         if (!keep(ctx, state->members[i].id, state->members[i].peer)) member_drop(state, i);
+    voter_goal_put(state, (struct voter_goal){0});
     if (highest > state->member_last) state->member_last = highest;
     uint64_t room = STATE_MEMBER_ID_MAX - state->member_last;
     state->member_last += room < STATE_INCARNATION_MEMBERS ? room : STATE_INCARNATION_MEMBERS;

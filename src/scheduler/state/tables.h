@@ -130,7 +130,13 @@
     COUNTER(962, cluster_backup_last, U64)                                                                             \
     COUNTER(963, image_backup_last, U64)                                                                               \
     COUNTER(964, backup_run_last, U64)                                                                                 \
-    COUNTER(965, rehearsal, FLAG) /* the cluster was restored as a rehearsal, and never acts as production */
+    COUNTER(965, rehearsal, FLAG) /* the cluster was restored as a rehearsal, and never acts as production */          \
+    TABLE(45, incident_entry, INCIDENT_ENTRY, struct incident_entry, EXEMPT, "kind name cause active",                 \
+          incident_entries, incident_entry_last, .check = incident_entries_fault)                                      \
+    COUNTER(1150, incident_entry_last, U64)                                                                            \
+    TABLE(46, drill, DRILL, struct drill, EXEMPT, "kind target phase result", drills, drill_last,                      \
+          .check = drills_fault)                                                                                       \
+    COUNTER(1160, drill_last, U64)
 
 #define TABLES_SKIP(...)
 #define TABLES(X)         STATE_TABLES(X, TABLES_SKIP, TABLES_SKIP)
@@ -143,7 +149,9 @@
 #ifdef TABLES_WITH_MODULES
 #include "scheduler/state/backups/backup_records.h"
 #include "scheduler/state/batches/batches.h"
+#include "scheduler/state/drills.h"
 #include "scheduler/state/images.h"
+#include "scheduler/state/incidents/history.h"
 #include "scheduler/state/join_tokens.h"
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/networks.h"

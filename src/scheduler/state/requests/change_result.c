@@ -64,6 +64,7 @@ static uint64_t move_in_progress(const struct state *state, uint64_t number) {
 static uint64_t number_of(const struct state *state, const Conclave__Log__Command *c) {
     if (c->deployment_begin) return state_last_ticket(state);
     if (c->backup_run) return state->backup_run_last;
+    if (c->drill_begin) return state->drill_last;
     if (c->join_token_add) return state->join_token_last;
     if (c->stack_rollback) return latest_revision(state, c->stack_rollback->role, c->stack_rollback->stack);
     if (c->stack_verdict) return latest_revision(state, c->stack_verdict->role, c->stack_verdict->stack);
