@@ -14,6 +14,7 @@
 #include "agent/backups/backups.h"
 #include "agent/config.h"
 #include "agent/descriptor_budget.h"
+#include "agent/drills/drills.h"
 #include "agent/engine/engine.h"
 #include "agent/halt/watch.h"
 #include "agent/host/strays.h"
@@ -84,6 +85,7 @@ struct agent_process {
     struct agent_api *api;
     struct halt_watch *halt;
     struct agent_backups backups;
+    struct agent_drills drills;
     uv_signal_t term_signal, int_signal, hup_signal;
     uv_timer_t upkeep_timer; /* looks after the certificate, among others */
     uv_timer_t strays_timer; /* looks whether they have ended */
@@ -286,6 +288,7 @@ static void on_upkeep_timer(uv_timer_t *timer) {
     network_start_if_allowed(a);
     images_tick(a->images);
     agent_backups_tick(&a->backups);
+    agent_drills_tick(&a->drills);
     witness_save(a->store.meta_fd, &a->store.witness);
     if (engine_live(a->engine) > 0) relay_watch_tick(&a->relay);
     halt_watch_tick(a->halt);
@@ -394,6 +397,7 @@ static void profile_make(struct agent_process *a) {
         .attribute_n = c->attribute_n,
         .domain = c->domain,
         .ephemeral = c->ephemeral,
+        .runs_drills = agent_may_drill(c->endpoint, c->tls_renew || a->notify.fd >= 0),
         .address_lost = a->address.lost,
         .offered = &a->offered,
         .admission = &a->admission,
@@ -470,8 +474,9 @@ static void images_start(struct agent_process *a) {
     CHECK(a->images); /* a few kilobytes, at the start of the process */
 }
 
-static int on_backup_frame(void *ctx, uint16_t type, const uint8_t *payload, size_t len, struct err *err) {
+static int on_other_frame(void *ctx, uint16_t type, const uint8_t *payload, size_t len, struct err *err) {
     struct agent_process *a = ctx;
+    if (type == CONCLAVE__LINK__FRAME_TYPE__DRILL_ORDER) return agent_drills_order_take(&a->drills, payload, len, err);
     return agent_backups_frame_take(&a->backups, type, payload, len, err);
 }
 
@@ -496,7 +501,7 @@ static int uplink_start(struct agent_process *a, struct err *err) {
         .images = a->images,
         .containers = &a->config.containers,
         .on_permit = on_request,
-        .on_backup_frame = on_backup_frame,
+        .on_other_frame = on_other_frame,
         .measure = host_use_measure,
         .on_http_masters = on_http_masters,
         .on_accepted = on_accepted,
@@ -666,6 +671,9 @@ static int parts_open(struct agent_process *a, struct err *err) {
     if (*a->containment.resolv_conf) relay_watch_open(&a->relay, &a->store, &a->scope.shims);
     halt_start(a);
     backups_start(a);
+    a->drills =
+        (struct agent_drills){&a->store, uplink_masters(a->uplink), a->config.ip, .enabled = a->profile.runs_drills};
+    agent_drills_open(&a->drills);
     signals_open(a);
     return 0;
 close_links:

@@ -176,6 +176,7 @@ int hello_make(const struct agent_profile *profile, const struct store *store, c
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__MOUNTS_STORAGE | CONCLAVE__LINK__CAPABILITY__MOUNTS_SUBPATHS;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__KEEPS_IMAGES | CONCLAVE__LINK__CAPABILITY__KEEPS_POINTS;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__PREPULLS | CONCLAVE__LINK__CAPABILITY__CHECKS_STARTS;
+    if (profile->runs_drills) hello.capabilities |= CONCLAVE__LINK__CAPABILITY__RUNS_DRILLS;
     hello.has_ephemeral = hello.ephemeral = profile->ephemeral;
     if (*profile->domain.zone) hello.region = unconst(profile->domain.region);
     if (*profile->domain.zone) hello.zone = unconst(profile->domain.zone);

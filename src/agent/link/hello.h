@@ -31,6 +31,7 @@ struct agent_profile {
     const uint8_t *cluster_id;              /* The 16 bytes that the agent is pinned to, or NULL. */
     uint32_t tasks_max;
     bool ephemeral;
+    bool runs_drills;
     bool address_lost; /* The host no longer has the address in `endpoint`. */
     uint64_t process;  /* A random number. It tells this process from one on a copy of the work directory. */
 };

@@ -19,6 +19,7 @@
  *   meta/resolv.conf  that of tasks, written at each start with --dns
  *   meta/relay.*      the lock and the socket of the relay (agent/names/relay.h)
  *   meta/halt         a request to stop all tasks (agent/halt/request.h); empty: there is none
+ *   meta/drill        the last drill that was to cut this host off (agent/drills/drills.h)
  *   meta/networks     the views of the networks of stacks, while it is on any (agent/network/fabric.h)
  *   meta/probe        one byte that is overwritten to detect a stalled disk (agent/stall/watch.h)
  *   meta/launches     the journal (journal.h)

@@ -1,0 +1,1 @@
+conclave_directory(conclave_agent_drills LIBS conclave_agent_link conclave_network_kernel)
