@@ -20,7 +20,7 @@ static const char order[] =
     "batch run ls show tasks why wait logs hold release cancel retry rm; secret ls set show rm; "
     "image push ls rm prune df; volume ls show snapshot history restore move verify repair choose abandon save load "
     "give rm; "
-    "reservation ls add release; status; doctor; bundle; upgrade check convert; import mesos; events; "
+    "reservation ls add release; status; doctor; bundle; upgrade check convert; import mesos; events; incidents; "
     "task ls show logs stats exec attach history; agent ls demand release-brake; "
     "agent drain undrain forget gone revoke; task kill; framework teardown; agent; "
     "maintenance ls add cancel down up; framework ls; role ls show set reset; init; join; "
@@ -28,7 +28,7 @@ static const char order[] =
     "members ls add promote demote remove replace transfer; login; logout; context ls use rm; "
     "user add ls show grant revoke token rm import; audit; config get set check; hash; "
     "log ls tail grep stat export show verify; state show diff; snapshot save ls inspect verify restore; "
-    "backup setup run ls status test restore key disable; "
+    "backup setup run ls status test restore key disable; drill leader machine zone ls show; "
     "recover plan apply; cert ca master agent show; dev up status kill stop pause resume down clean; dev; "
     "completion; manual; ";
 

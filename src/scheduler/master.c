@@ -24,15 +24,18 @@
 #include "scheduler/api/access.h"
 #include "scheduler/api/api.h"
 #include "scheduler/backups/backups.h"
+#include "scheduler/drills/drills.h"
 #include "scheduler/events/watch.h"
 #include "scheduler/node/chosen_timeout.h"
 #include "scheduler/node/exposure.h"
 #include "scheduler/frameworks/frameworks.h"
 #include "scheduler/frameworks/inverse_offers.h"
 #include "scheduler/node/keyring.h"
+#include "scheduler/node/scrub.h"
 #include "scheduler/node/master_zones.h"
 #include "scheduler/node/members.h"
 #include "scheduler/node/region.h"
+#include "scheduler/node/repair_reports.h"
 #include "scheduler/notify/notifier.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/services/prepared_puts.h"
@@ -49,6 +52,7 @@ struct master {
     struct region_seed region_seed;
     struct master_zones master_zones;
     struct chosen_timeout chosen_timeout;
+    struct repair_reports repairs;
     struct master_process process;
     struct api *api;
     struct pool *pool;              /* of parts.offers */
@@ -84,6 +88,7 @@ static void master_term_ended(struct master *m) {
     api_term_ended(m->api);
     notifier_term_ended(m->parts.notifier);
     backups_term_ended(m->parts.backups);
+    drills_term_ended(m->parts.drills);
     sessions_reset(m->parts.sessions);
     inverse_offers_reset(m->parts.inverse_offers);
     planning_reset(m->parts.planning);
@@ -92,6 +97,7 @@ static void master_term_ended(struct master *m) {
 
 static void master_role_changed(void *ctx, enum replica_role role, uint64_t term, uint64_t leader_id) {
     struct master *m = ctx;
+    leader_gap_role_changes(&m->parts.gap, &m->lead);
     if (leader_role_changed(&m->lead, role, term, leader_id)) master_term_ended(m);
     agents_leader_changed(m->parts.agents);
     api_retry_held(m->api, clock_mono_ms());
@@ -105,6 +111,7 @@ static void master_become_current(struct master *m) {
               m->lead.term, state_applied_index(m->lead.state), m->lead.first_commit_ms, counts.tasks_live);
     master_term_ended(m);
     agents_current(m->parts.agents);
+    notifier_term_began(m->parts.notifier);
 }
 
 /* Acts on an applied leader_started: this master's own makes it current, and another's has the new leader's
@@ -237,6 +244,7 @@ static void master_apply(void *ctx, uint64_t term, struct position at, const uin
     (void)term; /* decides nothing: the leader's own command carries it */
     struct err err = {0};
     uint64_t leader_before = state_leader(m->lead.state)->index;
+    leader_gap_command(&m->parts.gap, m->lead.state, command);
     event_watch_before(&m->watch, m->lead.state, command->message);
     int rc = command_apply(m, at, command, &err);
     if (rc) {
@@ -284,8 +292,16 @@ static void master_dropped(void *ctx, void *ticket) {
 
 static void master_note(void *ctx, uint64_t id, const uint8_t *data, size_t len) {
     struct master *m = ctx;
+    if (backups_note_take(m->parts.backups, id, data, len)) return;
     if (master_zones_receive(&m->master_zones, id, data, len)) return;
+    if (drills_note_take(m->parts.drills, data, len)) return;
+    if (repair_report_receive(&m->lead, id, data, len)) return;
     if (!agents_note_take(m->parts.agents, id, data, len)) keyring_note_take(m->lead.keyring, id, data, len);
+}
+
+static void master_repaired(void *ctx, const char *file, const char *damage) {
+    struct master *m = ctx;
+    scrub_repaired(m->parts.scrub, file, damage);
 }
 
 static void master_snapshot_begin(void *ctx) {
@@ -354,7 +370,7 @@ static void hand_over_done(void *ctx, int status, const char *why) {
 /* A leader that must stop hands over first. Then it stays until it knows the new leader, to redirect held requests.
  * Each of the two takes an election timeout at most. */
 static void master_stop_step(struct master *m, uint64_t now_ms) {
-    const struct replica_change change = {.type = REPLICA_TRANSFER};
+    const struct replica_change change = {.type = REPLICA_TRANSFER, .cause = ELECTION_SHUTDOWN};
     struct err err;
     bool late = now_ms - m->stop_ms > replica_election_ms(m->lead.replica) + REPLICA_DRAIN_MS;
     if (m->lead.role != REPLICA_LEADER && !m->handed_over) {
@@ -438,6 +454,7 @@ static void master_check_exposure(struct master *m) {
 
 static bool tick_leadership(struct master *m, uint64_t now_ms) {
     leader_tick(&m->lead, now_ms);
+    leader_gap_tick(&m->parts.gap, &m->lead, now_ms);
     lag_note(&m->parts.applied.lag, state_applied_index(m->lead.state), now_ms);
     api_retry_held(m->api, now_ms);
     return false;
@@ -453,7 +470,9 @@ static bool tick_node(struct master *m, uint64_t now_ms) {
     master_keep_snapshot(m, now_ms);
     keyring_tick(m->lead.keyring, now_ms);
     master_zones_tick(&m->lead, now_ms);
+    repair_reports_tick(&m->lead, now_ms);
     archiver_tick(&p->archiver, now_ms);
+    scrub_tick(p->scrub, now_ms);
     capacity_tick(&p->capacity, m->lead.state, CAPACITY_PIECE);
     freshness_tick(&p->freshness, &m->lead, now_ms);
     return false;
@@ -472,6 +491,7 @@ static bool tick_scheduling(struct master *m, uint64_t now_ms) {
     pool_input_waits(m->pool, net_input_waits(p->net));
     offers_tick(p->offers, now_ms);
     notifier_tick(p->notifier, now_ms);
+    drills_tick(p->drills);
     return false;
 }
 
@@ -566,6 +586,7 @@ static int open_parts(struct master *m, struct err *err) {
     m->frameworks.lead = &m->lead;
     p->notifier = notifier_new(p, (struct alarm_sources){master_alarms, masters_poll, m});
     p->backups = backups_new(p);
+    p->drills = drills_new((struct drill_host){p, m->process.kill, master_alarms, m});
     return api_open(p, &m->api, err);
 }
 
@@ -588,6 +609,7 @@ static int open_replica(struct master *m, struct err *err) {
                                     .loader_term = master_loader_term,
                                     .loaded = master_loaded,
                                     .note = master_note,
+                                    .repaired = master_repaired,
                                     .fatal = master_fatal};
     struct replica_config replica = m->lead.config->replica;
     replica.net = m->parts.net;
@@ -623,6 +645,8 @@ int master_open(const struct master_config *config, const struct master_process 
     m->lead.state = state_new();
     m->lead.keyring = keyring_new(&m->lead);
     m->lead.zones = &m->master_zones;
+    m->lead.repairs = &m->repairs;
+    p->scrub = scrub_new(p);
     m->admitted = command_batch_new();
     queue_init(&m->prepared);
     p->net = net_open(loop);
@@ -670,6 +694,7 @@ void master_free(struct master *m) {
     api_free(m->api);
     notifier_free(m->parts.notifier);
     backups_free(m->parts.backups);
+    drills_free(m->parts.drills);
     inverse_offers_free(m->parts.inverse_offers);
     sessions_free(m->parts.sessions);
     planning_free(m->parts.planning);
@@ -686,6 +711,7 @@ void master_free(struct master *m) {
     issuer_done(&m->parts.issuer);
     state_free(m->lead.state);
     kept_snapshot_done(&m->parts.kept);
+    scrub_free(m->parts.scrub);
     archiver_done(&m->parts.archiver);
     event_ring_done(&m->parts.events);
     applied_done(&m->parts.applied);

@@ -29,6 +29,8 @@ struct master_process { /* what a master needs of its process */
     struct shares shares; /* of file descriptors and memory */
     /* Ends the process with this status at once. It must not write, answer or vote any more. */
     void (*on_fatal)(void *ctx, int exit_status);
+    /* Kills the process for a drill. NULL: nothing would restart it. */
+    void (*kill)(void);
 };
 
 /* Opens a master on `loop`; `config` is borrowed. After an error the process must end, because some parts stay open. */

@@ -50,6 +50,10 @@ static void on_fatal(void *ctx, int exit_status) {
     _exit(exit_status);
 }
 
+static void process_kill(void) {
+    (void)raise(SIGKILL);
+}
+
 static void socket_open(struct run *run) {
     char path[HOST_PATH_BYTES];
     struct err err;
@@ -183,6 +187,7 @@ int master_run(const struct master_config *config) {
     struct err err = {0};
     CHECK(uv_loop_init(&run.loop) == 0);
     notify_init(&run.notify);
+    if (run.notify.fd >= 0) process.kill = process_kill;
     crash_mark_catch();
     tls_clock_await(&config->tls, &(struct tls_identity){.role = TLS_MASTER}, !config->ca_key, &run.notify);
     int rc = share_out(&process.shares, &err);

@@ -14,6 +14,7 @@
  *   volumes.c    what an agent reports of its volumes, and what it is told to do with them
  *   points.c     the same for restore points, and the steps of volume jobs
  *   backup_frames.c  the frames of scheduler/backups
+ *   drill_frames.c   the frames of scheduler/drills
  *   replicas.c   the same for the sides of replicated volumes
  *   unknown_replicas.c   replicas that the log does not account for
  *   image_copies.c  which agents have a pushed image, and are to keep it
@@ -53,6 +54,7 @@
 #include "conclave/link.pb-c.h"
 #include "scheduler/agents/agents.h"
 #include "scheduler/agents/backup_frames.h"
+#include "scheduler/agents/drill_frames.h"
 #include "scheduler/agents/images.h"
 #include "scheduler/agents/leader_report.h"
 #include "scheduler/agents/lease_book.h"
@@ -365,6 +367,8 @@ struct agents {
     void *message_ctx;
     agents_backup_report_take backup_report_take;
     void *backup_ctx;
+    agents_drill_status_take drill_status_take;
+    void *drill_ctx;
     unsigned links_max;
     struct queue links, due; /* struct agent_link: all but `unswept`, and those that are due something */
     struct queue unswept;    /* links that have still to get `sweep_due`, which is for all */

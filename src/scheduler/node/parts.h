@@ -17,6 +17,7 @@
 #include "scheduler/node/issuer.h"
 #include "scheduler/node/kept_snapshot.h"
 #include "scheduler/node/leader.h"
+#include "scheduler/node/leader_gap.h"
 #include "scheduler/node/members.h"
 #include "scheduler/node/shares.h"
 
@@ -48,7 +49,9 @@ struct master_parts {
     struct event_ring events;
     struct tallies tallies;
     struct freshness freshness;
+    struct leader_gap gap;
     struct zones *zones;
+    struct scrub *scrub;
 
     /* These stand above this directory, and are opaque to it. */
     struct sessions *sessions;
@@ -59,6 +62,7 @@ struct master_parts {
     struct reader *reader;
     struct notifier *notifier;
     struct backups *backups;
+    struct drills *drills;
 };
 
 #endif

@@ -12,6 +12,7 @@
 #include "scheduler/reader/services/app_rows.h"
 #include "scheduler/reader/batches/answers.h"
 #include "scheduler/reader/demand.h"
+#include "scheduler/reader/drills/survey.h"
 #include "scheduler/reader/legacy.h"
 #include "scheduler/reader/machines.h"
 #include "scheduler/reader/operator_rows.h"
@@ -166,6 +167,7 @@ static const struct {
     [QUESTION_BATCH_TASKS] = {batch_tasks_write, 0, NULL},
     [QUESTION_BATCH_TASK] = {batch_task_write, 0, NULL},
     [QUESTION_BATCH_WHY] = {batch_why_write, SOFT_AGENTS, NULL},
+    [QUESTION_DRILL] = {drill_survey_write, SOFT_AGENTS | SOFT_MEMBERS, "application/octet-stream"},
     [QUESTION_TROUBLES] = {troubles_write, SOFT_AGENTS | SOFT_MEMBERS, "application/octet-stream"},
 };
 
@@ -188,7 +190,7 @@ void answer_write(const struct question *q, const struct view *view, struct buf 
     struct routing routing = {.state = view->state};
     bool has_rows = q->kind == QUESTION_STACKS || q->kind == QUESTION_SERVICES || q->kind == QUESTION_SERVICE ||
                     q->kind == QUESTION_WHY || q->kind == QUESTION_OVERVIEW || q->kind == QUESTION_SERVICE_METRICS ||
-                    q->kind == QUESTION_TROUBLES;
+                    q->kind == QUESTION_TROUBLES || q->kind == QUESTION_DRILL;
     struct needs needs = {0};
     struct risks risks = {0};
     own.risks = has_rows ? &risks : NULL;

@@ -38,14 +38,16 @@ static bool batch_same(const struct batch_question *a, const struct batch_questi
 
 bool question_same(const struct question *a, const struct question *b) {
     if (!caller_same(question_caller(a), question_caller(b))) return false;
+    if (a->drill_kind != b->drill_kind) return false;
     if (a->form != b->form || a->encoding != b->encoding || !batch_same(&a->batch, &b->batch)) return false;
     return a->kind == b->kind && a->by_agent == b->by_agent && a->by_framework == b->by_framework &&
            a->by_task == b->by_task && a->find == b->find && a->ascending == b->ascending && a->live == b->live &&
            a->offset == b->offset && a->limit == b->limit && !strcmp(a->agent, b->agent) &&
            !strcmp(a->framework, b->framework) && !strcmp(a->task, b->task) && !strcmp(a->search, b->search) &&
            a->order == b->order && !strcmp(a->service, b->service) && a->sort == b->sort && a->copies == b->copies &&
-           a->stale == b->stale && !strcmp(a->volume, b->volume) && !strcmp(a->role, b->role) &&
-           !strcmp(a->source, b->source) && !strcmp(a->zone, b->zone) && !memcmp(&a->apps, &b->apps, sizeof a->apps);
+           a->stale == b->stale && a->without_machines == b->without_machines && !strcmp(a->volume, b->volume) &&
+           !strcmp(a->role, b->role) && !strcmp(a->source, b->source) && !strcmp(a->zone, b->zone) &&
+           !memcmp(&a->apps, &b->apps, sizeof a->apps);
 }
 
 bool question_finds(const struct question *q, const char *text) {
@@ -338,6 +340,8 @@ bool question_is_short(const struct question *q, const struct state *state) {
     case QUESTION_BACKUPS:
     case QUESTION_BACKUP_STATUS:
         return backups_are_short(state);
+    case QUESTION_DRILL:
+        return false;
     case QUESTION_SURVIVAL:
         return survival_is_short(state, agents, tasks);
     case QUESTION_RESERVATIONS:

@@ -51,6 +51,7 @@ enum question_kind {                           /* Mesos' first: their plain form
                      QUESTION_BATCH_TASKS,     /* GET /conclave/v1/batches/N/tasks */
                      QUESTION_BATCH_TASK,      /* GET /conclave/v1/batches/N/tasks/INDEX */
                      QUESTION_BATCH_WHY,       /* GET /conclave/v1/batches/N/why */
+                     QUESTION_DRILL,           /* for scheduler/drills: drills/survey.h */
                      QUESTION_TROUBLES,        /* for the webhook: troubles.h */
 };
 
@@ -95,11 +96,13 @@ struct question {
     char zone[STATE_DOMAIN_BYTES];       /* survival: this whole zone is lost; "": one machine at a time */
     unsigned sort;                       /* enum question_sort */
     bool copies;                         /* a list of services has their copies too; one of roles, who waits */
+    bool without_machines;               /* troubles: only services and jobs */
     bool stale;                          /* the answer says that this master may have missed changes */
     uint64_t offset, limit;
     struct app_question apps;
     struct batch_question batch;
-    bool restricted; /* question_restrict */
+    uint32_t drill_kind; /* of the drill to plan; 0: only survey the cluster */
+    bool restricted;     /* question_restrict */
     struct caller caller;
 };
 

@@ -26,6 +26,8 @@ static const struct format {
     {&conclave__secrets__changed__descriptor, .complete = secret_response_complete},
     {&conclave__stacks__ticket__descriptor, .complete = ticket_response_complete},
     {&conclave__backup_api__started__descriptor, .complete = backup_run_response_complete},
+    {&conclave__drill_api__started__descriptor, .complete = drill_response_complete},
+    {&conclave__backup_api__key__descriptor, .send = recovery_key_response_send},
     {&conclave__stacks__changed__descriptor, .send = stack_response_send},
     {&conclave__batch_api__changed__descriptor, .send = batch_response_send},
     {&conclave__join__token__descriptor, .send = token_response_send},

@@ -67,6 +67,21 @@ void backup_run_response_complete(const Conclave__Log__ChangeResult *result, str
     ((Conclave__BackupApi__Started *)message)->run = result->number;
 }
 
+void recovery_key_response_send(const struct call *call, const struct response *response) {
+    Conclave__BackupApi__Key out = CONCLAVE__BACKUP_API__KEY__INIT;
+    CHECK(response->token); /* The operation has no idempotency key, so its response is never repeated. */
+    out.key = (char *)response->token;
+    reply_message(call->x, &out.base);
+}
+
+void drill_response_complete(const Conclave__Log__ChangeResult *result, struct arena *arena,
+                             ProtobufCMessage *message) {
+    Conclave__DrillApi__Started *started = (Conclave__DrillApi__Started *)message;
+    (void)arena;
+    started->has_number = true;
+    started->number = result->number;
+}
+
 /* Appends a second object to the draft, and joins the two by replacing its opening brace. */
 void stack_changed_reply(const struct call *call, ProtobufCBinaryData draft, bool changed, uint64_t revision) {
     struct json_writer w;

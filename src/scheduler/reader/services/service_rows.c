@@ -9,6 +9,7 @@
 #include "scheduler/reader/backups/backup_rows.h"
 #include "scheduler/reader/services/copy_rows.h"
 #include "scheduler/reader/demand.h"
+#include "scheduler/reader/drills/survey.h"
 #include "scheduler/reader/services/diagnosis.h"
 #include "scheduler/reader/volumes/point_rows.h"
 #include "scheduler/state/volumes/host_paths.h"
@@ -433,6 +434,7 @@ void service_metrics_write(struct json_writer *w, const struct question *q, cons
     volume_metrics_write(w, view);
     point_metrics_write(w, view);
     backup_metrics_write(w, view);
+    drill_metrics_write(w, view);
     demand_metrics_write(w, q, view);
     role_metrics_write(w, view);
     listing_done(&l);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/reader/survival/survival.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "scheduler/frameworks/events.h"
@@ -110,6 +111,12 @@ static void zone_lose(struct survey *s, const struct state *state) {
     if (first || loss.masters) loss_add(s, loss, first);
 }
 
+static void leader_lose(struct survey *s) {
+    for (unsigned i = 0; i < s->soft->member_count; i++)
+        if (s->soft->members[i].id == s->soft->leader)
+            loss_add(s, (struct loss){.name = s->hosts[i].name, .master = s->soft->leader, .masters = 1u << i}, NULL);
+}
+
 static int loss_order(const void *left, const void *right) {
     const struct loss *a = left, *b = right;
     if (a->longest_ms != b->longest_ms) return a->longest_ms > b->longest_ms ? -1 : 1;
@@ -149,6 +156,8 @@ static bool survey_run(struct survey *s, const struct question *q, const struct 
         (void)address_split(s->soft->members[i].http, s->hosts[i].name);
     if (*q->zone)
         zone_lose(s, view->state);
+    else if (q->kind == QUESTION_DRILL && !q->by_agent)
+        leader_lose(s);
     else
         each_machine_lose(s, view);
     qsort(s->losses, s->count, sizeof *s->losses, loss_order);
@@ -170,6 +179,22 @@ void survival_write(struct json_writer *w, const struct question *q, const struc
     json_end_array(w);
     member_u64(w, "left_out", page.left_out);
     survey_done(&s);
+}
+
+bool survival_target_visit(const struct view *view, const struct question *q, outage_visitor visit, void *ctx,
+                           struct survival_target *ret) {
+    struct survey s;
+    bool complete = survey_run(&s, q, view);
+    *ret = (struct survival_target){.matches = s.count};
+    if (s.count) {
+        const struct loss *loss = &s.losses[0];
+        ret->masters = loss->masters;
+        (void)snprintf(ret->name, sizeof ret->name, "%s", loss->name);
+        for (size_t i = 0; i < loss->count; i++)
+            visit(ctx, loss->name, rehearsal_outage(&s.rehearsal, loss->first + i), &loss->quorum);
+    }
+    survey_done(&s);
+    return complete;
 }
 
 bool survival_visit(const struct view *view, outage_visitor visit, void *ctx) {
