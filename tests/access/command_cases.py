@@ -117,6 +117,17 @@ CONCURRENT = {
         conclave volume abandon v$N --role heir --machine host2
         conclave volume rm v$N --role heir --machine host2
     """,
+    "incidents": """
+        conclave incidents
+        conclave incidents 999999 => 1 not found
+    """,
+    "drill": """
+        conclave drill ls
+        conclave drill show 999 => 1 not found
+        conclave drill leader --plan --probe none => 64 invalid probe URL
+        conclave drill machine none --plan => 1 No active machine
+        conclave drill zone none --plan => 1 No active zone
+    """,
     "backup": """
         conclave backup status => 0 none
         conclave backup ls

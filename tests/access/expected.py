@@ -54,7 +54,7 @@ inside       200 PUT    /v2/apps [{"id": "victim-web"}]
 inside       404 DELETE /v2/apps/victim-web/tasks/none
 inside       204 DELETE /v2/queue/victim-web/delay
 admin        422 DELETE /v2/leader?backup=none
-view         200 GET    /metrics,/metrics/snapshot,/flags,/roles,demand,config,members,hash,read,snapshots
+view         200 GET    /metrics,/metrics/snapshot,/flags,/roles,demand,config,members,hash,read,snapshots,scrub
 view         200 GET    /weights,/quota
 view         405 GET    commands/agent_gone
 own-inside   409 POST   exec?task=victim-task,exec?task=victim-web.1.1 {"type": "ATTACH_CONTAINER_OUTPUT", "attach_container_output": {"container_id": {"value": ""}}}
@@ -108,6 +108,8 @@ principal    404 POST   volumes/999/move,volumes/999/cancel,volumes/999/choose,v
 principal    404 POST   volumes/999/repair
 principal    200 GET    restore-points,volume-protections?role=private
 principal    404 GET    volume-jobs/999
+principal    200 GET    incidents?search=none
+principal    404 GET    incidents/999999
 principal    404 DELETE restore-points/999
 principal    404 POST   restore-points/999/restore,volume-jobs/999/cancel
 principal    404 POST   volume-snapshots {"volumes": [999]}
@@ -121,6 +123,9 @@ admin        409 GET    backups/recovery
 admin        409 POST   backups/key,backups/recovery/finish
 admin        404 POST   backups/recovery/machines/none,backups/recovery/volumes/999
 inside       409 POST   backups/tests {"role": "private", "stack": "none", "duration_ms": 1}
+view         200 GET    drills
+view         404 GET    drills/999
+admin        400 POST   drills {"kind": "none"}
 principal 200|307 GET   unknown-replicas
 principal 404|307 DELETE unknown-replicas/none
 operate      200 PUT    config {"history_tasks": 9000}
@@ -150,6 +155,7 @@ admin        200 GET    users,log,join-tokens,archive,/files/read?path=/master/l
 admin        404 GET    /files/download?path=/none
 admin        404 GET    snapshot
 admin        202 POST   snapshot?index=1 {}
+admin        200 POST   scrub {}
 admin        400 GET    diff
 admin        200 GET    audit
 admin        409 POST   users/principal_add {"name": "admin", "kind": "person", "rights": "", "secret_hash": "$bytes"}

@@ -249,6 +249,8 @@ def test_the_responses_of_a_populated_cluster_match_their_schemas(cluster, tmp_p
     configure_cluster(api, agent)
     read_history(api, start)
     api("getRecoveryPlan", expect=409)  # The cluster has no backup target.
+    api("startDrill", {"kind": "leader"}, dry_run=1)
+    api("getDrill", number=1, expect=404)
     # Every GET operation must succeed once. An operation with required parameters needs an explicit call above.
     for operation_id, (method, _, _) in OPERATIONS.items():
         if method == "GET" and operation_id not in api.called:

@@ -42,6 +42,7 @@ class IdleTestbed(Testbed):
             "pullServiceImage": {**DEFINITION, "image": "localhost:1/web:1"},
             "createOneOff": {"id": "0000abcd"},
             "scaleService": {"count": 2},
+            "startDrill": {"kind": "leader"},
             "rollBackService": {"version": 1},
             "createBatch": {"task": {"command": "true"}},
             "killTask": {"framework_id": task["framework"], "task_id": task["id"]},
@@ -61,6 +62,7 @@ class IdleTestbed(Testbed):
         name = "yearly" if operation["operationId"] == "runJob" else "shop"
         number = self.volume["number"] if "/volumes/" in path else self.batch
         unknown = {"replica": "none", "agent": "none", "point": "0123456789ab", "job": "0123456789abcdef"}
+        unknown["incident"] = "999999"
         target = f"{path.format(name=name, number=number, index=1, **unknown)}?{query}"
         body = json.dumps(self.bodies.get(operation["operationId"], {}) | fields)
         before = self.get("hash")["hash"]

@@ -18,7 +18,7 @@ EXEMPT = {
         doctor, bundle, upgrade check, events, task ls, task show, task logs, task stats, task history, agent ls,
         agent demand, maintenance ls, framework ls, role ls, role show, join-token ls, members ls, user ls, user show,
         audit, config get, hash, log ls, log tail, log grep, log stat, log export, log show, state show, state diff,
-        snapshot ls, backup ls, backup status, backup key, squeue, sacct, sinfo""",
+        snapshot ls, drill ls, drill show, backup ls, backup status, backup key, incidents, squeue, sacct, sinfo""",
     "It works on the files and processes of its own host.": """
         master, agent, clone reset, clone adopt, stop-tasks, upgrade convert, config check, log verify, login, logout,
         snapshot inspect, snapshot verify, snapshot restore, recover plan, recover apply, completion, manual, cert ca,
@@ -26,6 +26,8 @@ EXEMPT = {
         dev stop, dev pause, dev resume, dev down, dev clean""",
     "It streams to an agent, and the masters only relay it.": """
         exec, cp, forward, compose exec, compose cp, task exec, task attach, volume load""",
+    "It injects and judges its own fault. test_drill_rules.py resends its request.": """
+        drill leader, drill machine, drill zone""",
     "It asks one master for a snapshot, which changes no state.": "snapshot save",
     # first_user_make() and joins_print() in src/cli/setup/init.c
     "It connects only to its own host's master, and changes only a cluster with one master or no users.": "init",

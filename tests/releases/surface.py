@@ -208,6 +208,9 @@ class Probes:
             self.routes_add("unknown-replicas", "", "DELETE unknown-replicas/none {}")
             self.restore_points_add()
             self.backups_add()
+            self.drills_add()
+            self.incidents_add()
+            self.routes_add("scrub", "", "POST scrub {}")
 
     def level_3_add(self) -> None:
         level = surface_level_3
@@ -234,6 +237,14 @@ class Probes:
         self.routes_add("restore-points volume-protections volume-jobs/JOB", "",
                         "POST volume-snapshots {}\nPOST volume-protections {}\nPOST volume-jobs/JOB/cancel {}\n"
                         "POST restore-points/1/restore {}\nDELETE restore-points/1 {}")
+
+    def incidents_add(self) -> None:
+        self.commands_add("incidents --search none", "incidents 999999")
+        self.routes_add("incidents?search=none incidents/999999", "", "POST incidents {}")
+
+    def drills_add(self) -> None:
+        self.commands_add("drill ls", "drill show;drill leader --plan;drill machine none --plan;drill zone none --plan")
+        self.routes_add("drills drills/1", "", "POST drills {}")
 
     def backups_add(self) -> None:
         self.commands_add("backup status;backup ls",

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "backup_random.h"
+#include "drill_random.h"
 #include "base/rng.h"
 #include "batch_random.h"
 #include "network_random.h"
@@ -164,7 +165,16 @@ static void backup_fields_set(struct state *state) {
     struct volume *volume = (struct volume *)(uintptr_t)state_volume_next(state, 0);
     state->rehearsal = target->restore_pending = target->unclaimed = r->revoked = image->damaged = true;
     item->recovers = volume->restored_from = volume->backup_retry_ms = r->point = 1;
+    struct point *point = record_put(state, RECORD_POINT, ++state->point_last);
+    r->verified_run = r->verify_ms = r->intact_upload = 1;
+    r->damaged = r->verifies = point->staged = volume->cache = true;
+    volume->staged_backup = volume->backup_job = r->reserved_key_id[0] = 1;
+    bytes_set(&r->reserved, r->reserved_key_id, sizeof r->reserved_key_id);
     text_set(&volume->backup_error, "The target is full");
+    struct protection *protection = record_put(state, RECORD_PROTECTION, ++state->protection_last);
+    struct version *version = record_put(state, RECORD_VERSION, ++state->version_last);
+    protection->lease_ms = target->shared_until_ms = target->last_old_agent = target->incarnation = 1;
+    volume->recovered = version->repeats = true;
 }
 
 static void stocks_meet(unsigned met[][FIELDS_MAX], struct draw *draw) {
@@ -212,8 +222,10 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     (void)stpcpy(w.state->config.public_ports, "443");
     (void)stpcpy(w.state->config.public_addresses, "192.0.2.7");
     (void)stpcpy(w.state->config.public_ipv6_addresses, "2001:db8::7");
+    w.state->config.webhook_grouping = w.state->config.webhook_grouping_chosen = true;
     w.state->config.encryption = w.state->config.key_generation = 1;
     w.state->config.image_keep_ms = w.state->config.volume_verify_ms = w.state->config.voter_replace_ms = 1;
+    w.state->goal_standby = w.state->goal_voters = w.state->goal_masters = w.state->goal_spread = 1;
     framework->sweep_next = framework->sweep_last = 1;
     text_set(&agent->boot_id, "boot");
     text_set(&agent->certificate, "conclave://30313233343536373839616263646566/agent");
@@ -253,6 +265,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     histories_meet(stack_random, met);
     histories_meet(point_random, met);
     histories_meet(backup_random, met);
+    histories_meet(drill_random, met);
     assert_all_met(met);
     world_close(&w);
 }

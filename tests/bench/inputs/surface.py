@@ -21,11 +21,14 @@ REASONS = {
         command:framework_disconnected command:framework_expire command:task_vanished command:agent_returned
         command:agent_unreachable command:agent_expire command:agent_evict command:agent_shutdown command:agent_network
         command:agent_silent command:agent_leave command:lease_end
-        command:agent_vacate command:job_run command:task_evict command:member_promoted""",
+        command:agent_vacate command:job_run command:job_rewind command:task_evict command:member_promoted""",
     "The leader proposes it for a table of at most 256 records, whose texts are bounded.": """
         command:notice_change command:notice_sent""",
+    "The leader proposes at most 64 changes of a table of 1,024 records, whose texts are bounded.": """
+        command:incident_change""",
     "It names one master, of at most 32, and would change who leads. Its route has a case.": """
-        command:member_add command:member_join command:member_remove command:member_request command:member_replace""",
+        command:member_add command:member_join command:member_remove command:member_request command:member_replace
+        command:member_pin command:voter_goal""",
     "It names one record by an id or a number. Its route has a case with the largest body.": """
         command:join_token_add command:join_token_revoke command:agent_forget command:agent_revoke
         command:operation_acknowledge""",
@@ -41,7 +44,8 @@ REASONS = {
     "It needs a backup target. Its lists have at most 1,000 entries, and it drops at most 50,000 records.": """
         command:backup_target_set command:backup_target_remove command:backup_run command:backup_resume
         command:backup_tested command:backup_begin command:backup_end command:backup_inventory
-        command:volume_recover""",
+        command:volume_recover command:backup_key_reserve command:backup_key_reveal""",
+    "It copies at most 256 KiB, and names at most 1,000 agents.": "command:drill_begin command:drill_step",
     "It has no fields, and stores one idempotency key.": "command:request_record",
 }
 

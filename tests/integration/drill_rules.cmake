@@ -1,0 +1,1 @@
+conclave_pytest(test_drill_rules test_drill_rules.py 600)
