@@ -15,6 +15,7 @@ import { Batch } from './screens/batch.js';
 import { Batches } from './screens/batches.js';
 import { Frameworks } from './screens/frameworks.js';
 import { History } from './screens/history.js';
+import { Incident, Incidents } from './screens/incidents.js';
 import { Login, Logout } from './screens/login.js';
 import { Machine } from './screens/machine.js';
 import { Machines } from './screens/machines.js';
@@ -31,9 +32,9 @@ import { Tasks } from './screens/tasks.js';
 import { Volumes } from './screens/volumes.js';
 
 const MENU = {
-  Overview, Stacks, Services, Batches, Tasks, Volumes, Secrets, Machines, Masters, Frameworks, Roles, History
+  Overview, Stacks, Services, Batches, Tasks, Volumes, Secrets, Machines, Masters, Frameworks, Roles, Incidents, History
 };
-const DETAILS = { Service, Batch, Stack, Task, Machine };
+const DETAILS = { Service, Batch, Stack, Task, Machine, Incident };
 const root = document.documentElement;
 
 const find = () => open(Find, { screens: Object.keys(MENU) });

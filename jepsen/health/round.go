@@ -137,6 +137,8 @@ func (r *round) tearDown() {
 func (r *round) configure() error {
 	if !r.await(r.now()+setUpLimit, statusInterval, func() bool {
 		r.original = r.listAgents()
+		// The judge expects an alert for each service. Older releases send those anyway, and reject the key.
+		r.command(nil, "config", "set", "webhook_grouping", "0")
 		return len(r.original) == r.plan.Agents && r.command(nil, "config", "set", "webhook_url", "http://"+webhookAddr) == 0
 	}) {
 		return errors.New("the cluster did not start")

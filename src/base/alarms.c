@@ -65,3 +65,7 @@ void alarms_last_only_warns(struct alarms *alarms) {
 void alarms_last_about(struct alarms *alarms, uint64_t subject) {
     if (alarms->last) alarms->items[alarms->last - 1].subject = subject;
 }
+
+void alarms_last_on_agent(struct alarms *alarms, uint32_t agent) {
+    if (alarms->last) alarms->items[alarms->last - 1].agent = agent;
+}

@@ -20,6 +20,7 @@ struct alarm {
     bool only_warns;  /* it leaves the cluster healthy: wire/alarm_levels.h */
     bool of_cluster;  /* any leader would raise it; otherwise it is about this master */
     uint64_t subject; /* tells alarms of one code apart: alarms_last_about; 0: not set */
+    uint32_t agent;   /* the number of the agent whose machine is at fault; 0: none */
 };
 
 struct alarms { /* begins as all zero */
@@ -38,5 +39,7 @@ void alarms_last_only_warns(struct alarms *alarms);
 /* Sets the number of the agent, volume or other record that the alarm just added is about. The webhook gets one message
  * for each code and subject. */
 void alarms_last_about(struct alarms *alarms, uint64_t subject);
+/* Sets the agent whose machine is at fault for the alarm just added, for the incident history. */
+void alarms_last_on_agent(struct alarms *alarms, uint32_t agent);
 
 #endif

@@ -150,9 +150,17 @@ bool replica_clock_agreed(const struct replica *r, uint64_t wall_ms) {
     return peer_healths_clock_agreed(&r->healths, wall_ms);
 }
 
-const char *replica_election_cause(const struct replica *r) {
+struct election_reason replica_election_reason(const struct replica *r) {
     CHECK_MAGIC(r, REPLICA_MAGIC);
-    return r->local.view.cause;
+    return handover_explain(&r->handover, &r->local.view);
+}
+
+uint64_t replica_leader_seen(const struct replica *r) {
+    return history_leader_seen(&r->history);
+}
+
+void replica_set_leader_seen(struct replica *r, uint64_t wall_ms) {
+    history_set_leader_seen(&r->history, wall_ms);
 }
 
 void replica_read(struct replica *r, void (*cb)(void *ctx, int status), void *ctx) {
@@ -163,6 +171,16 @@ void replica_read(struct replica *r, void (*cb)(void *ctx, int status), void *ct
 void replica_snapshot_wanted(struct replica *r, uint64_t index) {
     CHECK_MAGIC(r, REPLICA_MAGIC);
     snapshots_want(&r->snapshots, index);
+}
+
+void replica_scrub(struct replica *r) {
+    CHECK_MAGIC(r, REPLICA_MAGIC);
+    scrubber_request(&r->scrubber);
+}
+
+void replica_scrub_status(const struct replica *r, struct replica_scrub_status *ret) {
+    CHECK_MAGIC(r, REPLICA_MAGIC);
+    scrubber_status(&r->scrubber, ret);
 }
 
 int replica_change(struct replica *r, const struct replica_change *change,
@@ -446,6 +464,7 @@ static void init(struct replica *r, uv_loop_t *loop, const struct replica_config
     member_change_init(&r->change, l, &r->directory, &r->healths, &r->monitor, &r->proposals);
     disk_space_init(&r->space, l, &r->healths, &r->change);
     disk_stall_init(&r->stall, l, &r->healths, &r->change, &r->history, &r->directory);
+    scrubber_init(&r->scrubber, l, &r->directory, &r->admission.known_nodes);
     replica_listen_to_io(r);
 }
 

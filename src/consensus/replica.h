@@ -60,8 +60,12 @@ uint64_t replica_memory(const struct replica *replica);
 
 /* Whether `wall_ms`, just read from our clock, is within 30 s of the median of a majority's clocks. */
 bool replica_clock_agreed(const struct replica *replica, uint64_t wall_ms);
-/* Within first_command: why this node has campaigned, as static text. NULL: it has known no leader since its start. */
-const char *replica_election_cause(const struct replica *replica);
+/* Within first_command: why this node has campaigned. */
+struct election_reason replica_election_reason(const struct replica *replica);
+/* The last wall time at which the application knew a working leader; 0: unknown. It reaches the disk within a few
+ * seconds, so that the start of a power cut is known afterwards. */
+uint64_t replica_leader_seen(const struct replica *replica);
+void replica_set_leader_seen(struct replica *replica, uint64_t wall_ms);
 
 /* Linearizable read: cb(ctx, 0) once this node has applied everything that was committed anywhere before the call; or
  * cb(ctx, ERR_NO_QUORUM | ERR_CLOSED). Called exactly once, never inside the call, and at most 1 s later, plus what
@@ -71,6 +75,10 @@ void replica_read(struct replica *replica, void (*cb)(void *ctx, int status), vo
 
 /* Has this node take a snapshot when it applies its next entry, unless it is writing one that includes `index`. */
 void replica_snapshot_wanted(struct replica *replica, uint64_t index);
+
+/* Starts a scrub pass at full speed (replica/scrubber.h). */
+void replica_scrub(struct replica *replica);
+void replica_scrub_status(const struct replica *replica, struct replica_scrub_status *ret);
 
 /* Sends a few bytes to the application of another member, past the log. They are lost if it is not connected. */
 void replica_note(struct replica *replica, uint64_t id, const uint8_t *data, size_t len);

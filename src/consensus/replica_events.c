@@ -52,6 +52,7 @@ static bool on_tick(void *ctx, uint64_t now_ms) {
     data_directory_tick(&r->directory, now_ms);
     snapshot_files_tick(&r->snapshot_files);
     snapshots_tick(&r->snapshots);
+    scrubber_tick(&r->scrubber, now_ms);
     reads_tick(&r->reads);
     history_tick(&r->history, now_ms);
     admission_tick(&r->admission);
@@ -161,7 +162,7 @@ static void on_pinged(void *ctx, uint64_t id, const struct peer_health *health) 
 
 static void on_note(void *ctx, uint64_t id, const uint8_t *data, size_t len) {
     struct replica *r = of(ctx);
-    if (health_monitor_is_probe(data, len)) return;
+    if (health_monitor_is_probe(data, len) || handover_receive(&r->handover, data, len)) return;
     if (local_runs(&r->local) && r->local.app.note) r->local.app.note(r->local.app.ctx, id, data, len);
 }
 

@@ -17,6 +17,7 @@
  *   membership     who the members are;  change: changes of that
  *   space          room on the disk, and what is not done without it
  *   stall          whether the disk finishes writes in time
+ *   scrubber       when files are reread, and repaired if they are damaged
  *
  * The parts only note the callbacks of the core, the store and the network. on_turn (replica.c) acts on them in a fixed
  * order, once a loop turn, after the poll (uv_check). So the application is never called from inside the core, and all
@@ -39,6 +40,7 @@
 #include "consensus/replica/data_directory.h"
 #include "consensus/replica/disk_space.h"
 #include "consensus/replica/disk_stall.h"
+#include "consensus/replica/handover.h"
 #include "consensus/replica/health_monitor.h"
 #include "consensus/replica/history.h"
 #include "consensus/replica/inner_io.h"
@@ -49,6 +51,7 @@
 #include "consensus/replica/peer_healths.h"
 #include "consensus/replica/proposals.h"
 #include "consensus/replica/reads.h"
+#include "consensus/replica/scrubber.h"
 #include "consensus/replica/snapshot_files.h"
 #include "consensus/replica/snapshots.h"
 
@@ -66,6 +69,7 @@ struct replica {
     struct snapshots snapshots;
     struct snapshot_files snapshot_files;
     struct reads reads;
+    struct handover handover;
     struct history history;
     struct data_directory directory;
     struct admission admission;
@@ -76,6 +80,7 @@ struct replica {
     struct member_change change;
     struct disk_space space;
     struct disk_stall stall;
+    struct scrubber scrubber;
 
     /* The layers, beside those of `local`. */
     struct disk *disk;

@@ -1,1 +1,2 @@
 conclave_fuzzer(fuzz_peer_codec SOURCES fuzz_peer_codec.c LIBS conclave_consensus)
+conclave_fuzzer(fuzz_incident_notes SOURCES fuzz_incident_notes.c LIBS conclave_scheduler)

@@ -146,6 +146,7 @@ def running(request, tmp_path_factory):
             stack.callback(cluster.stop)
             cluster.start()
             cluster.ready(PATIENCE)
+            cluster.conclave("config", "set", "webhook_grouping", "0", status=0)
             cluster.conclave("config", "set", "webhook_url", hook.url("hook"), status=0)
             hook.hears("test", "webhook", "")
             started[scenario] = pool.submit(scenario, cluster, hook), cluster, hook

@@ -71,6 +71,7 @@ def test_a_wrong_url_is_refused_without_being_repeated(site):
 
 
 def test_a_new_webhook_gets_a_first_message(site, hook):
+    site.must("config", "set", "webhook_grouping", "0")
     site.must("config", "set", "webhook_url", "-", stdin=hook.url("hook") + "\n")
     site.must("config", "set", "heartbeat_url", hook.url("site"))
     assert "This webhook is notified" in hook.hears("test", "webhook", "")["message"]

@@ -3,6 +3,7 @@
 
 #include "scheduler/state/command.h"
 #include "scheduler/state/services/order.h"
+#include "scheduler/state/incidents/history.h"
 #include "scheduler/state/notices.h"
 #include "scheduler/state/secrets.h"
 
@@ -58,6 +59,24 @@ static struct made random_put(struct draw *draw, const struct state *state) {
     return MAKE(service_put, .name = name, .spec = &spec);
 }
 
+static struct made random_incident(struct draw *draw, const struct state *state) {
+    const struct incident_entry *known = state_incident_entry(state, below(draw, 8));
+    const struct incident_facts facts = {known ? known->kind : below(draw, INCIDENT_KINDS),
+                                         ONE_OF(secret_names),
+                                         "4",
+                                         "down",
+                                         "it fails",
+                                         "host",
+                                         "*",
+                                         1};
+    Conclave__Log__IncidentEntry row = incident_row(&facts, below(draw, 2) ? 1 : 20000), ended = row,
+                                 *rows[] = {&row, &ended};
+    ended.number = known ? known->number : 0;
+    ended.has_ended_ago_ms = true;
+    ended.ended_ago_ms = below(draw, 3);
+    return MAKE(incident_change, .entries = rows, .n_entries = 1 + below(draw, 2));
+}
+
 static struct made random_notice(struct draw *draw, const struct state *state) {
     static const char *const kinds[] = {"alarm", "service", "machine", "machine", ""};
     const struct secret *url = state_secret(state, SECRET_OF_CLUSTER, WEBHOOK_URL, 0);
@@ -100,6 +119,7 @@ struct made secret_random(struct draw *draw, const struct state *state) {
     uint32_t kind = state_leader(state)->index ? below(draw, 128) : UINT32_MAX;
     if (kind < 3) return random_set(draw, state);
     if (kind == 3) return MAKE(secret_remove, .role = (char *)"*", .name = ONE_OF(secret_names));
+    if (kind == 13 && state_keeps_incidents(state)) return random_incident(draw, state);
     if (kind >= 7 && kind < 14 && state_config(state)->level >= NOTICES_LEVEL)
         return kind == 7 ? random_one_off(draw) : random_notice(draw, state);
     return kind < 7 ? random_put(draw, state) : service_random(draw, state);

@@ -337,6 +337,16 @@ def alerts(user: User) -> None:
         assert "sealed" not in user.run("conclave config get webhook_url")
 
 
+@guide("INCIDENTS.md")
+def incidents(user: User) -> None:
+    start(user)
+    user.run("conclave dev kill leader")
+    user.type("--since", "SUMMARY")
+    listed = json.loads(user.run("conclave incidents --search election --json"))
+    user.stands_for["incidents 7"] = f"incidents {listed[0]['id']}"
+    user.type("incidents 7", "without a leader")
+
+
 @guide("SECRETS.md")
 def secrets(user: User) -> None:
     start(user)

@@ -7,6 +7,10 @@
  *
  *   open             vote-unsynced, log-unsynced
  *   vote-lost        vote-forgotten
+ *   scrub-missed     scrub-skips-open, repair-needs-entry
+ *   scrub-invented   scrub-reads-tail, scrub-blames-cut
+ *   scrub-unusable   repair-unsynced, repair-unverified, repair-drops-tail, base-ignored
+ *   scrub-forgot     repair-drops-vote
  *   store-invented   crc-off
  *   liveness         truncate-ignored
  *   claim            suffix-kept
@@ -56,6 +60,11 @@
  *   unsafe-change           change-by-contact
  *   false-healthy           hello-resets
  *   false-alarm             silence-fixed
+ *   incident-missing        first-symptom-kept
+ *   incident-blames         observer-blamed
+ *   incident-duration       dated-when-recorded, quorum-loss-forgotten
+ *   incident-repeats        flapping-repeated, symptoms-ungrouped
+ *   incident-stays          entries-not-adopted
  *
  *   needless-election       one-fast-enough
  *
@@ -168,6 +177,13 @@
     X(EXPIRY_EARLY, "expiry-early", "restore points expire at once")                                                   \
     X(TRASH_UNAWAITED, "trash-unawaited", "a rollback ignores volumes on their way to the trash")                      \
     X(RELEASE_KEPT, "release-kept", "the undone release restarts on the restored data")                                \
+    X(RESTIC_UNLEASED, "restic-unleased", "an agent lets restic run after its lease has expired")                      \
+    X(UNLOCK_SKIPPED, "unlock-skipped", "the lock of a dead restic is never removed")                                  \
+    X(PRUNE_TOO_MUCH, "prune-too-much", "a prune deletes a backup that the state lists")                               \
+    X(ABSENT_OMITTED, "absent-omitted", "a manifest omits the volumes of an absent machine")                           \
+    X(FAILURE_UNREPORTED, "failure-unreported", "a backup run succeeds although a volume has failed")                  \
+    X(LIVE_RECOVERED, "live-recovered", "a backup replaces the volume of a live machine")                              \
+    X(RETURN_DISCARDS, "return-discards", "a returning machine removes its recovered volumes")                         \
     X(RESTART_HELD, "restart-held", "a copy that has ended waits again for what it depends on")                        \
     X(INDEX_UNAWAITED, "index-unawaited", "a task does not wait for its index in the earlier batch")                   \
     X(HOLD_IGNORED, "hold-ignored", "a batch that is held goes on launching")                                          \
@@ -193,6 +209,13 @@
     X(CHANGE_BY_CONTACT, "change-by-contact", "a membership change counts every master heard recently")                \
     X(LAG_IN_ENTRIES, "lag-in-entries", "a master that stores nothing counts until it lacks 10,000 entries")           \
     X(HELLO_RESETS, "hello-resets", "each Hello erases an agent's history of failures")                                \
+    X(FIRST_SYMPTOM_KEPT, "first-symptom-kept", "an incident keeps the cause that was seen first")                     \
+    X(OBSERVER_BLAMED, "observer-blamed", "a master's fault is recorded for the leader")                               \
+    X(DATED_WHEN_RECORDED, "dated-when-recorded", "an incident starts and ends when that is recorded")                 \
+    X(FLAPPING_REPEATED, "flapping-repeated", "each recurrence of a problem gets a new entry")                         \
+    X(ENTRIES_NOT_ADOPTED, "entries-not-adopted", "a new leader ignores its predecessor's active entries")             \
+    X(QUORUM_LOSS_FORGOTTEN, "quorum-loss-forgotten", "a new leader does not record a lost quorum")                    \
+    X(SYMPTOMS_UNGROUPED, "symptoms-ungrouped", "each symptom of a fault is a separate incident")                      \
     X(PROBE_SKIPPED, "probe-skipped", "idle masters exchange only small messages")                                     \
     X(SILENCE_FIXED, "silence-fixed", "the silence limit of masters is two election timeouts at any distance")         \
     X(ROOM_ASSUMED, "room-assumed", "the failover alarm assumes that a full machine has room")                         \
@@ -204,6 +227,27 @@
     X(SLOW_IS_DEAD, "slow-is-dead", "only complete messages count as signs of life between masters")                   \
     X(ENTRIES_REPEATED, "entries-repeated", "a follower that catches up is sent every entry twice")                    \
     X(FLOOD_ADMITTED, "flood-admitted", "every client request enters the proposal queue at once")                      \
+    X(ZONES_IGNORED, "zones-ignored", "voters are chosen without regard to zones")                                     \
+    X(ZONE_GUESSED, "zone-guessed", "an unknown zone counts as a separate zone")                                       \
+    X(STEADY_UNAWAITED, "steady-unawaited", "a zone gets its vote back as soon as it returns")                         \
+    X(FAILURE_UNAWAITED, "failure-unawaited", "a voter is replaced as soon as it fails")                               \
+    X(PIN_IGNORED, "pin-ignored", "the leader demotes a voter that an operator has promoted")                          \
+    X(DEMOTION_IGNORED, "demotion-ignored", "the leader promotes a master that an operator has demoted")               \
+    X(OFF_IGNORED, "off-ignored", "a voter_replace_ms of 0 means at once")                                             \
+    X(HEALTHY_DEMOTED_FIRST, "healthy-demoted-first", "a healthy voter is demoted before its successor votes")         \
+    X(LEADER_STAYS, "leader-stays", "a leader tries to demote itself without a transfer")                              \
+    X(ONE_FAILURE_ONLY, "one-failure-only", "no voter is replaced while two have failed")                              \
+    X(REMOVAL_UNSEEN, "removal-unseen", "a removal never lowers the intended number of voters")                        \
+    X(FATAL_ZONE_UNTOLD, "fatal-zone-untold", "a zone that was made fatal raises no alarm")                            \
+    X(SCRUB_SKIPS_OPEN, "scrub-skips-open", "scrubbing does not verify the groups of the open segment")                \
+    X(SCRUB_READS_TAIL, "scrub-reads-tail", "scrubbing verifies a segment beyond its durable end")                     \
+    X(SCRUB_BLAMES_CUT, "scrub-blames-cut", "a segment that was compacted during its check counts as damaged")         \
+    X(REPAIR_UNSYNCED, "repair-unsynced", "a replacement file is renamed without a sync")                              \
+    X(REPAIR_UNVERIFIED, "repair-unverified", "a replacement file is not read back")                                   \
+    X(REPAIR_DROPS_TAIL, "repair-drops-tail", "the entries after the snapshot are not rewritten")                      \
+    X(REPAIR_DROPS_VOTE, "repair-drops-vote", "a rewritten vote file has the term but no vote")                        \
+    X(REPAIR_NEEDS_ENTRY, "repair-needs-entry", "a repair waits for the next regular snapshot")                        \
+    X(BASE_IGNORED, "base-ignored", "a start reads the segments that a repair has replaced")                           \
     X(HOME_IGNORED, "home-ignored", "a copy starts on any machine, wherever its volume is")                            \
     X(HOME_EARLY, "home-early", "a move changes the home before the copy is whole")                                    \
     X(SEAL_UNAWAITED, "seal-unawaited", "a moved volume is used while its old directory could still launch")           \

@@ -54,7 +54,8 @@ static void deliver(const char *text) {
     assert_non_null(due);
     buf_init(&body, MESSAGE_BYTES_MAX);
     uint64_t message = notice_message(due);
-    message_write(&(struct message){due, message, message_event_of(w.state, due, message), false}, "c1", &body);
+    message_write(&(struct message){due, message, message_event_of(w.state, due, message), .brief = false}, "c1",
+                  &body);
     assert_int_equal(buf_append_byte(&body, '\0'), 0);
     if (!strstr((const char *)body.data, text)) fail_msg("%s lacks %s", (const char *)body.data, text);
     buf_done(&body);
@@ -143,7 +144,8 @@ static void texts_stay_text_and_the_longest_fit(void **unused) {
 }
 
 static void see(const char *kind, const char *name, enum severity severity, const char *cause) {
-    problem_append(&lead.problems, &(struct problem){kind, name, cause, "text", severity, 0, PROBLEM_DELAY_MS});
+    problem_append(&lead.problems,
+                   &(struct problem){kind, name, cause, "text", severity, 0, .delay_ms = PROBLEM_DELAY_MS});
 }
 
 static void see_web(enum severity severity, const char *cause) {

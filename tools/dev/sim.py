@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """./dev sim: the face of conclave_sim.
 
-  --seeds A..B --voters N --mode a..m|all    a range, in pieces, on --jobs processes; what the results file has already
+  --seeds A..B --voters N --mode a..o|all    a range, in pieces, on --jobs processes; what the results file has already
                                              for this build is not run again
   --seed N ...                               one seed; --trace, --keep LIST, --shrink go to conclave_sim
   --mutants                                  every planted bug at its known seed; if that is green, until its first red
@@ -23,7 +23,8 @@ import sys
 TOP = os.environ.get("CONCLAVE_TOP") or os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SIM = os.environ.get("CONCLAVE_SIM") or os.path.join(TOP, "build/dev/conclave_sim")
 MODES = {"a": "islands", "b": "mix", "c": "hammer", "d": "tasks", "e": "services", "f": "volumes", "g": "batches",
-         "h": "leases", "i": "health", "j": "overload", "k": "revisions", "l": "failover", "m": "undo"}
+         "h": "leases", "i": "health", "j": "overload", "k": "revisions", "l": "failover", "m": "undo",
+         "n": "backups", "o": "voters"}
 SHARE_MIN, SHARE_SEEDS = 0.01, 200  # a kind of fault must strike so many, judged from so many seeds on
 INVALID_MAX = 0.05
 GATE_VALID = 10000
@@ -50,12 +51,21 @@ LEASES = {"lease-from-answer", "lease-unconfirmed", "lease-forgotten", "lease-sa
           "lease-with-grace", "lock-ignored", "lock-with-agent", "lock-with-service", "restore-unawaited"}
 HUNT_HEALTH = [("i", 3, 2), ("i", 5, 1)]
 HEALTH = {"status-by-answer", "tolerance-by-count", "survival-by-contact", "change-by-contact", "lag-in-entries",
-          "hello-resets", "probe-skipped", "silence-fixed"}
+          "hello-resets", "probe-skipped", "silence-fixed", "first-symptom-kept", "observer-blamed",
+          "dated-when-recorded", "flapping-repeated", "entries-not-adopted", "quorum-loss-forgotten",
+          "symptoms-ungrouped"}
 HUNT_REVISIONS = [("k", 3, 2), ("k", 5, 1)]
 REVISIONS = {"rollback-partial", "rollback-migrates", "rollback-silent", "rollback-leaves-new", "atomic-forgotten",
              "ticket-ignored"}
 HUNT_UNDO = [("m", 3, 1)]
 UNDO = {"restore-early", "restore-unheld", "trash-bypassed", "expiry-early", "trash-unawaited", "release-kept"}
+HUNT_BACKUPS = [("n", 3, 1)]
+BACKUPS = {"restic-unleased", "unlock-skipped", "prune-too-much", "absent-omitted", "failure-unreported",
+           "live-recovered", "return-discards"}
+HUNT_VOTERS = [("o", 3, 2), ("o", 5, 1)]
+PLACEMENT = {"zones-ignored", "zone-guessed", "steady-unawaited", "failure-unawaited", "pin-ignored",
+             "demotion-ignored", "off-ignored", "healthy-demoted-first", "leader-stays", "one-failure-only",
+             "removal-unseen", "fatal-zone-untold"}
 HUNT_FAILOVER = [("l", 3, 1)]
 FAILOVER = {"room-assumed", "volume-assumed", "image-assumed", "first-sync-protects", "first-sync-pages",
             "risk-only-noted"}
@@ -291,7 +301,8 @@ def hunt(mutant, seeds):
     """The first red seed within so many, or None: (how many were run, mode, voters, verdict)."""
     special = ((TASKS, HUNT_TASKS), (SERVICES, HUNT_SERVICES), (VOLUMES, HUNT_VOLUMES), (BATCHES, HUNT_BATCHES),
                (LEASES, HUNT_LEASES), (HEALTH, HUNT_HEALTH), (OVERLOAD, HUNT_OVERLOAD), (REVISIONS, HUNT_REVISIONS),
-               (FAILOVER, HUNT_FAILOVER), (UNDO, HUNT_UNDO))
+               (PLACEMENT, HUNT_VOTERS),
+               (FAILOVER, HUNT_FAILOVER), (UNDO, HUNT_UNDO), (BACKUPS, HUNT_BACKUPS))
     plan = next((plan for names, plan in special if mutant in names), HUNT)
     run, parts = 0, sum(share for _, _, share in plan)
     for mode, voters, share in plan:

@@ -34,6 +34,7 @@ struct progress {
     uint64_t leader;          /* who led its term; 0: not known */
     uint32_t count;
     struct progress_member members[PROGRESS_MEMBERS_MAX];
+    uint64_t leader_seen_wall_ms; /* when this master last knew a working leader; older versions write 0 */
 };
 
 /* Notes a member's position, unless a later one is known. If the table is full, it replaces the member with the lowest

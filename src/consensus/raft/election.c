@@ -230,13 +230,12 @@ bool election_settle(struct election *e) {
     struct guard_view view = view_of(e);
     if (view.leader_id != 0) {
         e->last_leader = view.leader_id;
-        e->cause =
-            core_leads(core) ? "it was re-elected after losing its quorum" : "the previous leader stopped responding";
+        e->cause = core_leads(core) ? ELECTION_QUORUM_LOST : ELECTION_SILENCE;
         e->deferring = false;
         e->yield_until_ms = 0;
         e->lost = 0;
     }
-    if (core->state == RAFT_CANDIDATE && core->candidate_state.disrupt_leader) e->cause = "leadership was transferred";
+    if (core->state == RAFT_CANDIDATE && core->candidate_state.disrupt_leader) e->cause = ELECTION_TRANSFER;
     view.cause = e->cause;
     bool same = view.role == e->view.role && view.term == e->view.term;
     if (!same || view.leader_id != 0) e->hurry = false;
@@ -262,7 +261,7 @@ bool election_peer_dead(struct election *e, uint64_t id) {
     election_timer_begins(e);
     core->election_timer_start = border_now(e->border);
     e->hurry = true;
-    e->cause = "the previous leader's process exited";
+    e->cause = ELECTION_CONNECTION_LOST;
     e->border->count.leaders_forgotten++;
     return true;
 }

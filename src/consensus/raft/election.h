@@ -22,22 +22,22 @@ struct election {
     struct guard_view view; /* see election_view */
     uint64_t leader_term;   /* in which leader_id led */
     uint64_t leader_id;
-    uint64_t last_leader;    /* the last known one, ourselves included; survives terms */
-    uint64_t random;         /* drawn for the running timer */
-    const char *cause;       /* what a campaign that began now would be due to */
-    bool hurry;              /* election_peer_dead ended the wait */
-    uint64_t since_ms;       /* when the present role and term began */
-    uint64_t asked_ms;       /* when votes were last asked for */
-    unsigned repeats;        /* of the request, in the present role and term */
-    unsigned lost;           /* rounds of ours since the last leader was known */
-    uint64_t stood_term;     /* in which we stand for election, even if we are back in the pre-vote; 0: none */
-    uint64_t stood_ms;       /* since when */
-    uint32_t votes;          /* of that term, one bit for each place among the voters */
-    unsigned won_after_ms;   /* how long the votes took that made us the leader */
-    bool deferring;          /* we have given way in this term */
-    uint64_t defer_since_ms; /* when first */
-    uint64_t yield_until_ms; /* until then we begin no campaign, and drop the answers to our own pre-vote */
-    bool granted;            /* the last request that the core saw was a pre-vote, and it granted that */
+    uint64_t last_leader;      /* the last known one, ourselves included; survives terms */
+    uint64_t random;           /* drawn for the running timer */
+    enum election_cause cause; /* what a campaign that began now would be due to */
+    bool hurry;                /* election_peer_dead ended the wait */
+    uint64_t since_ms;         /* when the present role and term began */
+    uint64_t asked_ms;         /* when votes were last asked for */
+    unsigned repeats;          /* of the request, in the present role and term */
+    unsigned lost;             /* rounds of ours since the last leader was known */
+    uint64_t stood_term;       /* in which we stand for election, even if we are back in the pre-vote; 0: none */
+    uint64_t stood_ms;         /* since when */
+    uint32_t votes;            /* of that term, one bit for each place among the voters */
+    unsigned won_after_ms;     /* how long the votes took that made us the leader */
+    bool deferring;            /* we have given way in this term */
+    uint64_t defer_since_ms;   /* when first */
+    uint64_t yield_until_ms;   /* until then we begin no campaign, and drop the answers to our own pre-vote */
+    bool granted;              /* the last request that the core saw was a pre-vote, and it granted that */
 };
 
 /* The core begins a new timer. */

@@ -28,6 +28,7 @@
 
 #include "base/err.h"
 #include "base/queue.h"
+#include "consensus/raft/election_cause.h"
 
 #define GUARD_MEMBERS_MAX    7u
 #define GUARD_TICK_MS        5u          /* what the guard asks of inner->start, whatever the core wants */
@@ -68,8 +69,8 @@ enum guard_fatal {
 struct guard_view {
     enum guard_role role;
     uint64_t term;
-    uint64_t leader_id; /* 0 while none is known; ourselves while leading */
-    const char *cause;  /* of a candidate: why it campaigns, as static text; NULL: it has known no leader */
+    uint64_t leader_id;        /* 0 while none is known; ourselves while leading */
+    enum election_cause cause; /* of a candidate */
 };
 
 /* What is known of a voter's disk and of the way to it. 0: fast, or not known. */

@@ -73,7 +73,7 @@ static void hand_over(struct disk_space *s, uint64_t now_ms) {
     struct err err;
     if (!local_leads(s->local) || s->handing_over) return;
     if (s->handed_ms != 0 && now_ms - s->handed_ms < HANDOVER_AGAIN_MS) return;
-    struct replica_change change = {.type = REPLICA_TRANSFER, .id = roomiest(s)};
+    struct replica_change change = {.type = REPLICA_TRANSFER, .id = roomiest(s), .cause = ELECTION_DISK_FULL};
     if (change.id == 0) return; /* stay, and serve what does not grow */
     s->handed_ms = now_ms;
     s->handing_over = true;

@@ -89,6 +89,7 @@ static uint64_t heir(const struct disk_stall *s) {
 static void hand_over(struct disk_stall *s, uint64_t now_ms) {
     if (!local_leads(s->local) || now_ms - s->handed_ms < DISK_STALL_MS || !fast_majority(s)) return;
     struct replica_change change = {.type = REPLICA_TRANSFER, .id = heir(s)};
+    change.cause = s->slow_since_ms == 0 || hangs(s) ? ELECTION_DISK_HUNG : ELECTION_DISK_SLOW;
     if (change.id != 0 && member_change_ask(s->change, &change, NULL, NULL, NULL) == 0) s->handed_ms = now_ms;
 }
 

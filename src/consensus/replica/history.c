@@ -43,6 +43,14 @@ void history_probe_disk(struct history *h) {
     h->probe_wanted = true;
 }
 
+uint64_t history_leader_seen(const struct history *h) {
+    return h->progress.leader_seen_wall_ms;
+}
+
+void history_set_leader_seen(struct history *h, uint64_t wall_ms) {
+    h->progress.leader_seen_wall_ms = wall_ms;
+}
+
 /* ---- what the others have ---- */
 
 struct log_place history_end(const struct history *h) {

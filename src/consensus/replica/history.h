@@ -43,6 +43,9 @@ int history_open(struct history *h, struct disk *disk, const struct identity *id
 void history_tick(struct history *h, uint64_t now_ms);
 /* Has the progress file written and synced soon, which tests the disk without a log entry. */
 void history_probe_disk(struct history *h);
+/* See replica_leader_seen. The time causes no write of its own, because the disk probe writes the file regularly. */
+uint64_t history_leader_seen(const struct history *h);
+void history_set_leader_seen(struct history *h, uint64_t wall_ms);
 
 /* Where our log ends, as sent in hellos. */
 struct log_place history_end(const struct history *h);

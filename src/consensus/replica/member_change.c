@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "consensus/replica/handover.h"
 #include "consensus/peers/peer_codec.h"
 #include "consensus/raft/readdress.h"
 #include "net/address.h"
@@ -304,6 +305,7 @@ int member_change_ask(struct member_change *c, const struct replica_change *chan
     int rc = check(c, change, &id, err ? err : &ours);
     if (rc != 0) return rc;
     change_open(c, change->type, id);
+    if (change->type == REPLICA_TRANSFER) handover_announce(c->local, change);
     bool leaves = change->type == REPLICA_REMOVE || change->type == REPLICA_DEMOTE;
     if (leaves && !change->force && core_is_voter(&c->local->core, id)) {
         c->step = CHANGE_CONFIRM;

@@ -9,6 +9,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "consensus/raft/election_cause.h"
 
 #define REPLICA_MEMBERS_MAX 7
 #define REPLICA_COMMAND_MAX (1u << 20) /* bytes of one command */
@@ -75,6 +76,8 @@ struct replica_app {
     int (*restore)(void *ctx, const uint8_t *data, size_t len, struct err *err);
     /* The member `id` has sent this with replica_note. The bytes are borrowed. May be NULL. */
     void (*note)(void *ctx, uint64_t id, const uint8_t *data, size_t len);
+    /* Scrubbing has repaired a file. `damage` describes what was wrong. May be NULL. */
+    void (*repaired)(void *ctx, const char *file, const char *damage);
     /* The process must end with `exit_status` (1: restart it; 4: corrupt or incompatible; 0: this node was removed from
      * the cluster, there is nothing left to do). `why` has been logged. Nothing is promised afterwards. */
     void (*fatal)(void *ctx, int exit_status, const char *why);
@@ -102,6 +105,8 @@ struct replica_config {
     uint64_t snapshot_bytes; /* log bytes between snapshots; 0 = 64 MiB */
     uint64_t waiting_bytes;  /* of commands that wait to be submitted; 0 = 64 MiB */
     uint64_t memory_bytes;   /* that this process may use, as told to the other masters; 0 = not known */
+    /* Time between the starts of two scrub passes; 0 = scrub only on request. */
+    uint64_t scrub_interval_ms;
     /* What our program can apply, as told to the other masters: a number that means something to the application only,
      * 0 = does not say; and its version, for people. */
     uint32_t program_level;
@@ -130,6 +135,8 @@ struct replica_change {
     const char *address; /* ADD: HOST:PORT of its peer port */
     bool force;          /* also if fewer than a majority of the voters would be alive afterwards; ADD: also while the
                             data directory of a voter is gone */
+    enum election_cause cause; /* TRANSFER: the reason, which the next leader records */
+    const char *user;          /* TRANSFER: who has asked for it; may be NULL */
 };
 
 const char *replica_change_name(enum replica_change_type type); /* "add" */
@@ -144,5 +151,13 @@ enum replica_space { REPLICA_SPACE_OK, REPLICA_SPACE_SOFT, REPLICA_SPACE_HARD, R
 
 /* Why we refuse a member that came to us; only its operator can fix that. */
 enum replica_refusal { REPLICA_TAKEN, REPLICA_REFUSED_WIPED, REPLICA_REFUSED_OLDER };
+
+struct replica_scrub_status {
+    bool pending;    /* a requested pass, or the repair that follows it, has not finished */
+    uint64_t passes; /* finished since the start, each including an attempt to repair what it found */
+    uint64_t read_bytes;
+    unsigned damaged_files; /* not repaired yet */
+    char problem[480];      /* unrepaired damage, or the reason why scrubbing is not possible; "" if there is none */
+};
 
 #endif

@@ -65,6 +65,8 @@ struct prepulls *agents_prepulls(struct agents *a);
 bool agents_keep_volumes(struct agents *a, const struct agent *agent);
 /* Whether the agent has reported that its file system can clone files, which keeps snapshot pauses short. */
 bool agents_have_reflinks(struct agents *a, const struct agent *agent);
+/* The disk space that new volumes may take on a connected agent, rounded down; 0 if it is not known. */
+uint64_t agents_free_bytes(const struct agents *a, const struct agent *agent);
 /* Appends the VolumeLayout.subpaths that the agent has reported for a volume, if any. */
 void agents_volume_layout(struct agents *a, const struct agent *agent, const char *role, const char *name,
                           struct buf *ret);
@@ -100,6 +102,14 @@ bool agents_here(const struct agents *a, uint32_t agent);
 uint64_t agents_silence_ms(struct agents *a, uint32_t agent);
 /* Why the agent does no work although it answers; AGENT_STALL_NONE if it works or is just silent. */
 enum agent_stall agents_stall(const struct agents *a, uint32_t agent);
+struct agent_outage {
+    const char *cause, *text; /* static; NULL if the agent works, or if its absence is expected */
+    bool diagnosed;           /* the cause says more than that the agent does not respond */
+    uint64_t age_ms;          /* includes the time that it took to notice */
+    uint64_t grace_ms;        /* an agent may need this long to find a new leader */
+};
+/* Describes why the agent makes no progress right now. This master must be current. */
+struct agent_outage agents_outage(struct agents *a, const struct agent *agent);
 /* Whether it is here, and has sent anything since that time. If not, it is pinged within a second. */
 bool agents_heard_since(struct agents *a, uint32_t agent, uint64_t mono_ms);
 /* Whether its resources may be offered: it is here, is not stalled, and says that it can start tasks. */

@@ -1,13 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The condition that agents report of themselves. It follows each Hello and ends with the link. An agent that can start
  * nothing gets no offers, and an alarm says so. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/ipv4.h"
 #include "base/log.h"
 #include "scheduler/agents/agent_condition.h"
 #include "scheduler/agents/private.h"
+#include "scheduler/state/networks.h"
+
+#define PEER_RETURN_MS 5000
 
 static bool offers_nothing(const struct agent_link *l) {
     return l->condition && l->condition->offers_nothing;
@@ -56,20 +61,54 @@ uint32_t agents_tasks_max(struct agents *a, uint32_t agent) {
     return l && l->condition ? l->condition->tasks_max : 0;
 }
 
+/* Peers notice the loss of a machine slightly before the leader does, and its return slightly later. */
+static bool is_absent_lately(struct agents *a, uint32_t agent) {
+    const struct agent_soft *soft = agents_soft(a, agent);
+    if (!soft->here || soft->here->pings.strikes > 0) return true;
+    return soft->history.deficit_ms > 0 && a->listening.now_ms < soft->history.changed_ms + PEER_RETURN_MS;
+}
+
+/* Returns the agent that a NETWORK_PEER_SILENT alarm is about, unless an agent at that address responds to the leader.
+ * Agents of all versions identify the peer only by the address at the start of the text. */
+static const struct agent *absent_peer(struct agents *a, const char *text) {
+    const struct agent *absent = NULL;
+    uint32_t host;
+    if (!ipv4_parse(text, strcspn(text, " "), &host)) return NULL;
+    for (const struct address_block *b = NULL; (b = state_block_next(a->lead->state, b ? b->number : 0));) {
+        if (b->host != host) continue;
+        if (!is_absent_lately(a, b->agent)) return NULL;
+        absent = state_agent(a->lead->state, b->agent);
+    }
+    return absent;
+}
+
+/* An agent cannot tell a dead peer from a blocked tunnel, so the leader replaces its advice. */
+static void condition_alarm_add(struct agents *a, const struct agent *agent, const struct agent_link *l, size_t i,
+                                struct alarms *ret) {
+    const struct agent_condition *c = l->condition;
+    const struct agent *peer =
+        strcmp(c->alarms[i].code, "NETWORK_PEER_SILENT") ? NULL : absent_peer(a, c->alarms[i].text);
+    char host[64], advice[200];
+    if (peer) {
+        printable_copy(host, sizeof host, peer->hostname);
+        (void)snprintf(advice, sizeof advice,
+                       "check the power and network connection of %s, which has also stopped responding to the leader",
+                       host);
+    }
+    printable_copy(host, sizeof host, agent->hostname);
+    alarms_add(ret, c->alarms[i].code, l->condition_ms, peer ? advice : c->alarms[i].next, "agent %s%s: %s", host,
+               c->offers_nothing ? " is excluded from offers" : "", c->alarms[i].text);
+    alarms_last_about(ret, agent->number);
+    alarms_last_on_agent(ret, peer ? peer->number : agent->number);
+}
+
 void agents_condition_alarms(struct agents *a, const struct agents_census *census, struct alarms *ret) {
     unsigned more = census->alarmed - census->listed;
     for (unsigned listed = 0; listed < census->listed; listed++) {
         const struct agent *agent = state_agent(a->lead->state, census->first_alarmed[listed]);
         const struct agent_link *l = agent ? agents_link_of(a, agent->number) : NULL;
-        const struct agent_condition *c = l ? l->condition : NULL;
-        char host[64];
-        if (!c) continue;
-        printable_copy(host, sizeof host, agent->hostname);
-        for (size_t i = 0; i < c->n; i++) {
-            alarms_add(ret, c->alarms[i].code, l->condition_ms, c->alarms[i].next, "agent %s%s: %s", host,
-                       c->offers_nothing ? " is excluded from offers" : "", c->alarms[i].text);
-            alarms_last_about(ret, agent->number);
-        }
+        for (size_t i = 0; l && l->condition && i < l->condition->n; i++)
+            condition_alarm_add(a, agent, l, i, ret);
     }
     if (more) alarms_add(ret, "AGENTS_MORE", 0, "check the leader's log", "%u more agents have alarms", more);
     if (more && !census->unlisted_alarm) alarms_last_only_warns(ret);

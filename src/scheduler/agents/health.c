@@ -12,8 +12,10 @@
 #include "scheduler/state/obligations.h"
 #include "scheduler/state/silence.h"
 
-#define INHERITED_MS 30000  /* a stalled agent reaches a new leader within this time */
-#define HANDOVER_MS  120000 /* a replacement that never becomes ready must not keep a recovered agent out forever */
+#define INHERITED_MS        30000 /* a stalled agent reaches a new leader within this time */
+#define HANDOVER_MS         120000 /* a replacement that never becomes ready must not keep a recovered agent out forever */
+#define SILENCE_NOTICE_MS   2500 /* the average time until a ping is overdue */
+#define HUNG_DISK_NOTICE_MS 6000 /* the average time until an agent reports a hung disk */
 
 /* ---- the verdict ---- */
 
@@ -59,6 +61,41 @@ void agents_health_sample(struct agents *a, const struct agent *agent, struct ag
     }
     if (was_stalled != (history->stall != AGENT_STALL_NONE)) change_announce(a, agent, soft);
     if (history->stall && h->stalled++ < AGENTS_STALLS_LISTED) h->first_stalled[h->stalled - 1] = agent->number;
+}
+
+static uint64_t outage_age_ms(const struct agents *a, const struct agent_soft *soft) {
+    uint64_t since_ms = soft->history.changed_ms, notice_ms = 0;
+    if (soft->inherited_since_ms) since_ms = soft->inherited_since_ms;
+    if (soft->here ? soft->unconfirmed && !soft->mark_inherited : soft->timed_out) notice_ms = SILENCE_NOTICE_MS;
+    if (soft->here && soft->disk_stalled) notice_ms = HUNG_DISK_NOTICE_MS;
+    return notice_ms + (since_ms && since_ms < a->listening.now_ms ? a->listening.now_ms - since_ms : 0);
+}
+
+/* An agent that changes its connection, for example to leave a relay, is unconfirmed until its next probe. */
+static bool has_just_switched(const struct agents *a, const struct agent_soft *soft) {
+    return !soft->disk_stalled && soft->here->pings.awaited_looks == 0 &&
+           a->listening.now_ms < soft->history.changed_ms + SILENCE_NOTICE_MS;
+}
+
+struct agent_outage agents_outage(struct agents *a, const struct agent *agent) {
+    if (agent_given_up(agent) || agent->down || agent->ephemeral) return (struct agent_outage){0};
+    const struct agent_soft *soft = agents_soft(a, agent->number);
+    if (soft->here && (!soft->history.failing || has_just_switched(a, soft))) return (struct agent_outage){0};
+    enum agent_stall stall = soft->history.stall;
+    if (!stall && !soft->here && agents_heard_indirectly(a, soft)) stall = AGENT_STALL_NO_LINK;
+    struct agent_outage outage = {.cause = AGENT_OUTAGE_UNRESPONSIVE,
+                                  .text = "its agent is not responding to the leader",
+                                  .diagnosed = stall || agent->shutdown_wall_ms,
+                                  .age_ms = soft->history.failing ? outage_age_ms(a, soft) : 0,
+                                  .grace_ms = (uint64_t)AGENTS_SEARCH_PINGS * (agents_ping_ms(a) - AGENTS_PING_MS)};
+    if (agent->shutdown_wall_ms) {
+        outage.cause = AGENT_OUTAGE_SHUTDOWN;
+        outage.text = "its host has shut down";
+    } else if (stall) {
+        outage.cause = agent_stall_name(stall);
+        outage.text = agent_stall_text(stall);
+    }
+    return outage;
 }
 
 /* ---- probation ---- */
@@ -135,6 +172,7 @@ void agents_health_alarms(const struct agents *a, struct alarms *ret) {
         alarms_add(ret, "AGENT_STALLED", 0, advice_for(stall), "agent %s is stalled and ineligible for new tasks: %s",
                    host, agent_stall_text(stall));
         alarms_last_about(ret, agent->number);
+        alarms_last_on_agent(ret, agent->number);
     }
     if (h->stalled > AGENTS_STALLS_LISTED)
         alarms_add(ret, "AGENT_STALLED", 0, "check the leader's network first; list the agents with conclave agent ls",

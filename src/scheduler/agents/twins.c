@@ -71,6 +71,7 @@ void agents_twins_alarms(const struct agents *a, struct alarms *ret) {
             agent->id, agent->hostname, here && here->link ? agents_link_peer(here)->host : agent->http, t->host,
             t->address);
         alarms_last_about(ret, t->agent);
+        alarms_last_on_agent(ret, t->agent);
     }
 }
 

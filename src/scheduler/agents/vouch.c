@@ -110,7 +110,8 @@ void agents_vouch_follow(struct agents *a) {
         if (h->vouchers[i].agents > h->vouchers[best].agents) best = i;
     if (!links_are_broken(a) || h->vouchers[best].agents <= h->direct || a->listening.ticked_ms < a->hand_over_ms)
         return;
-    const struct replica_change change = {.type = REPLICA_TRANSFER, .id = h->vouchers[best].master};
+    const struct replica_change change = {
+        .type = REPLICA_TRANSFER, .id = h->vouchers[best].master, .cause = ELECTION_AGENTS_UNREACHABLE};
     int rc = replica_change(a->lead->replica, &change, hand_over_done, a, &err);
     a->hand_over_ms = a->listening.ticked_ms + (rc ? HAND_OVER_TRY_MS : HAND_OVER_MS);
     log_event(LOG_WARN, "agents_hand_over", "master=%" PRIu64 " hears=%" PRIu32 " links=%" PRIu32 " %s", change.id,
@@ -129,4 +130,5 @@ void agents_vouch_alarms(const struct agents *a, struct alarms *ret) {
                "agent %s%s and the leader on %.47s (%.47s) cannot reach each other; master %" PRIu64 " %s", host, more,
                a->lead->config->hostname, a->lead->config->link_advertise, soft->voucher,
                soft->here ? "relays traffic" : "can reach it");
+    alarms_last_on_agent(ret, agent->number);
 }

@@ -24,6 +24,8 @@
 #include "scheduler/frameworks/events.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/node/members.h"
+#include "scheduler/node/voters.h"
+#include "scheduler/state/voter_goal.h"
 #include "wire/health/master_rows.h"
 
 /* A change under way. */
@@ -32,7 +34,7 @@ struct member_call {
     struct leader *lead;
     struct call call; /* Its exchange outlives the connection. */
     struct replica_change change;
-    char address[REPLICA_ADDRESS_MAX];
+    char address[REPLICA_ADDRESS_MAX], user[ELECTION_USER_BYTES];
     Conclave__Log__Idempotency *attempt; /* for the first command; borrowed until that is proposed */
 };
 
@@ -127,6 +129,8 @@ static int change_start(struct member_call *c, const Conclave__Admin__MemberChan
     const struct member_record *record = state_member(c->lead->state, c->change.id);
     bool first_member_leaves = c->change.type == REPLICA_REMOVE && !record;
     if (c->change.type == REPLICA_ADD || first_member_leaves) return note(c, asked, noted);
+    if (c->change.type == REPLICA_PROMOTE && state_config(c->lead->state)->level >= VOTER_GOAL_LEVEL)
+        return voters_pin(c->lead, c->change.id, noted, c);
     /* The leader must not promote a master that an operator has demoted, so its own plans for it end first. */
     if (c->change.type == REPLICA_DEMOTE && record && (record->demoting || record->awaits_vote)) {
         const struct command *command =
@@ -230,6 +234,9 @@ static void members_post(struct call *call, ProtobufCMessage *message) {
         .members = call->parts->members, .lead = lead, .call = *call, .change = change, .attempt = attempt.record};
     if (add) (void)snprintf(c->address, sizeof c->address, "%s", asked->peer);
     c->change.address = add ? c->address : NULL;
+    (void)snprintf(c->user, sizeof c->user, "%s", call->principal);
+    c->change.user = c->user;
+    c->change.cause = ELECTION_OPERATOR;
     CHECK(members_change_begin(c->members));
     if (!add && (*call->principal || c->attempt)) /* It precedes the change, which may end this leadership. */
         rc = propose(c, COMMAND(member_request, .verb = asked->verb, .id = change.id), requested);
@@ -252,6 +259,8 @@ static Conclave__Admin__Member *member_row(const struct replica_status *r, unsig
     out->link = view->link[0] ? arena_strndup(arena, view->link, strlen(view->link)) : NULL;
     out->zone = view->zone[0] ? arena_strndup(arena, view->zone, strlen(view->zone)) : NULL;
     out->role = (char *)(p->voter ? "voter" : "learner");
+    out->has_standby = out->standby = view->standby;
+    out->has_pinned = out->pinned = view->pinned;
     out->has_contact_ms = 1;
     out->contact_ms = self ? 0 : p->contact_ms;
     out->has_connected = 1;
@@ -286,6 +295,8 @@ void serve_list_members(struct call *call) {
     out.has_node = out.has_tls = 1;
     out.node = r.node_id;
     out.tls = call->parts->tls != NULL;
+    out.intended_voters = state_voter_goal(lead->state).voters;
+    out.has_intended_voters = out.intended_voters > 0;
     if (r.change_ms >= 0) {
         out.has_change_id = out.has_change_ms = 1;
         out.change = (char *)replica_change_name(r.change);

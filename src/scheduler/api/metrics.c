@@ -15,6 +15,8 @@
 #include "scheduler/api/subscribers.h"
 #include "scheduler/api/write_gate.h"
 #include "scheduler/node/keyring.h"
+#include "scheduler/node/scrub.h"
+#include "scheduler/notify/grouping.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/networks.h"
@@ -89,6 +91,19 @@ static void metrics_replica(const struct metrics *m, const struct master_parts *
         (double)parts->lead->proposals);
     put(m, "conclave_proposals_dropped_total", NULL, "counter",
         "proposals with an unknown outcome because leadership was lost", (double)parts->lead->proposals_dropped);
+}
+
+static void metrics_scrub(const struct metrics *m, struct scrub *scrub) {
+    struct scrub_status s;
+    scrub_status(scrub, &s);
+    put(m, "conclave_scrub_passes_total", NULL, "counter", "completed scrub passes", (double)s.passes);
+    put(m, "conclave_scrub_read_bytes_total", NULL, "counter", "bytes read by scrubbing", (double)s.read_bytes);
+    put(m, "conclave_scrub_repairs_total", NULL, "counter", "damaged files that were repaired or set aside",
+        (double)s.repairs);
+    put(m, "conclave_scrub_damaged_files", NULL, "gauge", "damaged files that are not repaired yet",
+        s.log.damaged_files);
+    put(m, "conclave_scrub_last_pass_timestamp_seconds", NULL, "gauge",
+        "when the last scrub pass ended; 0 if none has since startup", (double)s.last_pass_wall_ms / 1000);
 }
 
 static void metrics_latencies(const struct metrics *m, struct replica *replica) {
@@ -393,11 +408,31 @@ static void metrics_alarms(const struct metrics *m, const struct call *call) {
     }
 }
 
+static void metrics_incidents(const struct metrics *m, const struct master_parts *parts) {
+    struct grouping groups;
+    struct incident incident;
+    uint64_t active = 0, election_ms = 0;
+    if (!m->text) return;
+    incidents_group(parts->lead->state, &groups);
+    for (size_t i = 0; i < groups.count; i++) {
+        const struct incident_entry *e = groups.items[i].entry;
+        if (groups.items[i].first == i && incident_collect(&groups, i, NULL, &incident)) active += incident.active;
+        if (e->kind == INCIDENT_ELECTION) election_ms = incident_entry_duration(e, 0);
+    }
+    put(m, "conclave_incidents_active", NULL, "gauge", "unresolved incidents; see conclave incidents", (double)active);
+    put(m, "conclave_last_leaderless_seconds", NULL, "gauge", "time without a leader before the last recorded election",
+        (double)election_ms / 1000);
+    put(m, "conclave_quorum_losses_total", NULL, "counter",
+        "losses of quorum that this master has recorded as the leader",
+        (double)parts->tallies.events[EVENT_quorum_lost]);
+}
+
 static void metrics_write(const struct metrics *m, const struct call *call) {
     struct master_parts *parts = call->parts;
     struct state_counts counts;
     state_counts(parts->lead->state, &counts);
     metrics_replica(m, parts);
+    metrics_scrub(m, parts->scrub);
     metrics_latencies(m, parts->lead->replica);
     replica_counters(parts->lead->replica, metrics_loop, (void *)m);
     metrics_clients(m, parts, &counts);
@@ -415,6 +450,7 @@ static void metrics_write(const struct metrics *m, const struct call *call) {
     metrics_tls(m, parts);
     metrics_http(m, call);
     metrics_alarms(m, call);
+    metrics_incidents(m, parts);
 }
 
 static void own_metrics(const struct call *call) {

@@ -36,6 +36,7 @@ static enum outcome_code config_merge(struct apply *a, const Conclave__Log__Conf
     /* A seed always has the key, and lower levels do not record who has set it. There only the value can tell. */
     bool chosen = (merged.set && c->has_agent_timeout_ms) || merged.agent_timeout_ms != AGENT_TIMEOUT_USUAL_MS;
     if (chosen && merged.level >= SILENCE_LEVEL) merged.agent_timeout_chosen = true;
+    if (c->has_webhook_grouping) merged.webhook_grouping_chosen = true;
     if (merged.level < a->state->config.level) return apply_refuse(a, "The feature level cannot be lowered");
     if (config_check(c, &err)) return apply_refuse(a, "%s", err.text);
     if (c->n_http_names && config_names_join(c->n_http_names, c->http_names, merged.http_names, &err))

@@ -2,6 +2,7 @@
  * Queues the messages of the webhook, and takes them off the queue (state/notices.h). */
 #include "scheduler/apply/apply_notice.h"
 
+#include "scheduler/state/incidents/history.h"
 #include "scheduler/state/notices.h"
 
 /* Returns false if every notice still lasts. Adds the messages that it gives up to *dropped. */
@@ -34,6 +35,25 @@ void notices_greet(struct apply *a) {
     if (!notice) return;
     notice->end = notice->number;
     notice->ended_wall_ms = a->wall_ms;
+}
+
+void notices_default_to_grouping(struct apply *a) {
+    struct config_record *config = &a->state->config;
+    if (!state_keeps_incidents(a->state) || config->webhook_grouping_chosen || config->webhook_grouping) return;
+    config->webhook_grouping = 1;
+    config->changed_index = a->index;
+    config->changed_n = a->n;
+}
+
+void notices_add_past_alarm(struct apply *a, const char *code, const char *text, uint64_t begun_wall_ms,
+                            uint64_t ended_wall_ms) {
+    if (!state_secret(a->state, SECRET_OF_CLUSTER, WEBHOOK_URL, 0) || state_notice_open(a->state, "alarm", code))
+        return;
+    struct notice *notice = notice_add(a, "alarm", code, text);
+    if (!notice) return;
+    notice->begun_wall_ms = begun_wall_ms;
+    notice->end = ++a->state->message_last;
+    notice->ended_wall_ms = ended_wall_ms;
 }
 
 void notices_clear(struct apply *a) {

@@ -111,6 +111,7 @@ static bool is_webhook(const char *role, const char *name) {
 }
 
 static void secret_add(struct apply *a, const Conclave__Log__SecretSet *c) {
+    if (is_webhook(c->role, c->name) && !state_secret(a->state, c->role, c->name, 0)) notices_default_to_grouping(a);
     struct secret *secret = secret_put(a->state, ++a->state->secret_last);
     text_set(&secret->role, c->role);
     text_set(&secret->name, c->name);

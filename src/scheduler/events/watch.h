@@ -22,11 +22,13 @@ struct event_watch {
     char lock[EVENT_TEXT_MAX + 1];                            /* that the command frees; `host` has its machine */
     bool restored;                                            /* the command is the first of a new incarnation */
     bool compared;                                            /* the command ends the comparison of a volume's sides */
-    bool rebooted;       /* the command registers a known agent with another boot id */
-    const char *stopped; /* why the planner has stopped the copy whose end the command reports, or NULL */
-    const char *user;    /* who gave the command, or NULL */
-    uint32_t removed_of; /* the framework of the batch that the command removes, or 0 */
-    char batch[24];      /* the text of EVENT_BATCH in `next` */
+    bool rebooted;        /* the command registers a known agent with another boot id */
+    const char *stopped;  /* why the planner has stopped the copy whose end the command reports, or NULL */
+    const char *user;     /* who gave the command, or NULL */
+    uint64_t future_ms;   /* clock_news_replaced_ms */
+    uint32_t removed_of;  /* the framework of the batch that the command removes, or 0 */
+    uint64_t active_rows; /* of an IncidentChange: incident_rows_active */
+    char batch[24];       /* the text of EVENT_BATCH in `next` */
 };
 
 /* Call these two around each state_apply. */

@@ -108,8 +108,10 @@ static void leader_serve(struct call *call, char *path) {
     else if (*call->request->query)
         reply_error(call->x, 422,
                     "backup and restore are not supported in the Marathon API: use conclave snapshot save and restore");
-    else if (replica_change(call->lead->replica, &(struct replica_change){.type = REPLICA_TRANSFER}, on_abdicated,
-                            call->x, &err))
+    else if (replica_change(call->lead->replica,
+                            &(struct replica_change){
+                                .type = REPLICA_TRANSFER, .cause = ELECTION_OPERATOR, .user = call->principal},
+                            on_abdicated, call->x, &err))
         reply_error(call->x, 409, "%s", err.text);
 }
 

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "base/version.h"
+#include "scheduler/node/election_text.h"
 #include "scheduler/node/state_share.h"
 #include "scheduler/node/write_window.h"
 #include "scheduler/state/bounds.h"
@@ -291,12 +292,14 @@ void leader_first_command(struct leader *lead, uint64_t term, struct buf *ret) {
     seed.history_bytes = lead->history_bytes;
     seed.has_open = c->open;
     seed.open = c->open;
-    const struct command *command =
-        COMMAND(leader_started, .term = term, .node = c->replica.node_id, .http = (char *)c->http_advertise,
-                .link = (char *)c->link_advertise, .version = (char *)conclave_version,
-                .cause = lead->replica ? (char *)replica_election_cause(lead->replica) : NULL,
-                .cluster_id = {sizeof c->replica.cluster_id, (uint8_t *)c->replica.cluster_id},
-                .seed = state_config(lead->state)->set ? NULL : &seed);
+    char cause[ELECTION_TEXT_BYTES];
+    if (lead->replica) lead->election = replica_election_reason(lead->replica);
+    const struct command *command = COMMAND(
+        leader_started, .term = term, .node = c->replica.node_id, .http = (char *)c->http_advertise,
+        .link = (char *)c->link_advertise, .version = (char *)conclave_version,
+        .cause = lead->election.cause == ELECTION_START ? NULL : (char *)election_reason_text(&lead->election, cause),
+        .cluster_id = {sizeof c->replica.cluster_id, (uint8_t *)c->replica.cluster_id},
+        .seed = state_config(lead->state)->set ? NULL : &seed);
     /* apply takes the larger of this time and the state's */
     envelope_fill(lead, command, NULL, first_cluster_ms(lead, term));
     random_bytes(&lead->own->first_id, sizeof lead->own->first_id);

@@ -80,15 +80,17 @@ struct leader {
     struct state *state;             /* set by master.c */
     struct keyring *keyring;         /* set by master.c */
     struct master_zones *zones;      /* set by master.c */
+    struct repair_reports *repairs;  /* set by master.c */
     struct leader_listener listener; /* set by master.c */
     size_t stream_bytes;      /* of events that may wait for readers, all together; 0: no bound. Set by master.c */
     size_t history_bytes;     /* seeds the configuration; 0: the default. Set by master.c */
     struct launches launches; /* of ACCEPTs that are not applied yet: launching.h */
 
     enum replica_role role;
-    uint64_t term, leader_id; /* leader_id 0: no leader is known */
-    bool current;             /* we lead, and our first command of the term is applied */
-    int64_t first_commit_ms;  /* from our election to `current`; -1: not yet */
+    uint64_t term, leader_id;        /* leader_id 0: no leader is known */
+    bool current;                    /* we lead, and our first command of the term is applied */
+    int64_t first_commit_ms;         /* from our election to `current`; -1: not yet */
+    struct election_reason election; /* of the last election that this master has won */
     uint64_t proposals, proposals_dropped;
     char refusal[200]; /* the text of the last ERR_LEVEL or ERR_SHARE */
 

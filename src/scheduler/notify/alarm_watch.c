@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "scheduler/notify/subject.h"
+#include "scheduler/state/incidents/history.h"
 #include "wire/alarm_levels.h"
 #include "wire/health/master_alarms.h"
 
@@ -22,20 +23,25 @@ static void master_cause(uint64_t master, char ret[CAUSE_BYTES]) {
     (void)snprintf(ret, CAUSE_BYTES, "master %" PRIu64, master);
 }
 
-/* `master` is the one that the alarm is about, or 0. The problem is the same whichever master leads. */
-static void alarm_append(struct buf *list, const char *code, uint64_t master, uint64_t subject, const char *what,
-                         const char *next) {
+/* `master` is the one that the alarm is about, or 0. The problem is the same whichever master leads. `local` is NULL for
+ * an alarm from a poll. */
+static void alarm_append(struct buf *list, const char *code, uint64_t master, const struct alarm *local,
+                         const char *what, const char *next) {
     char cause[CAUSE_BYTES] = "", text[2 * sizeof(struct alarm)];
+    struct problem p = {"alarm", code, cause, text, .delay_ms = PROBLEM_DELAY_MS, .master = master};
     if (is_reported_otherwise(code)) return;
     if (master)
         master_cause(master, cause);
-    else if (subject)
-        (void)snprintf(cause, sizeof cause, "%" PRIu64, subject);
-    (void)snprintf(text, sizeof text, "%s%s%s. Next: %s", master ? cause : "", master ? ": " : "", what, next);
-    problem_append(list, &(struct problem){"alarm", code, cause, text, .delay_ms = PROBLEM_DELAY_MS});
+    else if (local && local->subject)
+        (void)snprintf(cause, sizeof cause, "%" PRIu64, local->subject);
+    if (local) p.agent = local->agent;
+    if (local && !local->agent && !strncmp(code, "VOLUME_", strlen("VOLUME_"))) p.volume = local->subject;
+    p.advice_at = (uint32_t)snprintf(text, sizeof text, "%s%s%.1024s", master ? cause : "", master ? ": " : "", what);
+    (void)snprintf(text + p.advice_at, sizeof text - p.advice_at, ". Next: %s", next);
+    problem_append(list, &p);
 }
 
-/* Keeps the alerts of alarms open that cannot be seen now: those with this cause, or those with this code. */
+/* Keeps the alerts and history entries of alarms open that cannot be seen now: those with this cause, or those with this code. */
 static void alerts_keep(struct buf *list, const struct state *state, const char *cause, const char *code) {
     for (const struct notice *n = NULL; (n = state_notice_after(state, n));) {
         if (n->end || strcmp(n->kind, "alarm") != 0) continue;
@@ -43,6 +49,11 @@ static void alerts_keep(struct buf *list, const struct state *state, const char 
         struct problem p = notice_problem(n, name);
         p.delay_ms = PROBLEM_NEVER;
         if (cause ? !strcmp(p.cause, cause) : !strcmp(name, code)) problem_append(list, &p);
+    }
+    for (const struct incident_entry *e = NULL; (e = incident_entry_after(state, e));) {
+        if (!e->active || e->kind != INCIDENT_ALARM || strcmp(cause ? e->subject : e->name, cause ? cause : code) != 0)
+            continue;
+        problem_append(list, &(struct problem){"alarm", e->name, e->subject, e->text, .delay_ms = PROBLEM_NEVER});
     }
 }
 
@@ -55,7 +66,7 @@ static void follower_take(struct alarm_watch *w, const struct views *views, uint
         for (size_t k = 0; k < view->n_alarms && k < ALARMS_MAX; k++) {
             const Conclave__Admin__Alarm *a = view->alarms[k];
             if (strcmp(a->code, "PEER_DISK") != 0 && !alarm_only_warns(a->code, state_config(w->lead->state)->level))
-                alarm_append(&w->polled, a->code, id, 0, a->text, a->next);
+                alarm_append(&w->polled, a->code, id, NULL, a->text, a->next);
         }
         return;
     }
@@ -81,7 +92,7 @@ static void merged_take(struct alarm_watch *w, const struct views *views) {
     for (size_t i = 0; merged && i < merged->n_alarms; i++) {
         const Conclave__Admin__Alarm *a = merged->alarms[i];
         w->no_quorum |= !strcmp(a->code, "NO_QUORUM");
-        if (!is_raised_by_one(before, count, a->code)) alarm_append(&w->polled, a->code, 0, 0, a->text, a->next);
+        if (!is_raised_by_one(before, count, a->code)) alarm_append(&w->polled, a->code, 0, NULL, a->text, a->next);
     }
     arena_done(&arena);
 }
@@ -93,7 +104,7 @@ static void own_port_check(struct alarm_watch *w, const struct views *views, uin
         answered |= views->items[i]->node == id;
     w->reached_self |= answered;
     if (!answered && w->reached_self)
-        alarm_append(&w->polled, "MASTER_SILENT", id, 0, "the leader's HTTP port has stopped responding",
+        alarm_append(&w->polled, "MASTER_SILENT", id, NULL, "the leader's HTTP port has stopped responding",
                      LEADER_SILENT_ADVICE);
 }
 
@@ -133,7 +144,7 @@ void alarm_watch_list(const struct alarm_watch *w, struct buf *problems) {
     for (const struct alarm *a = alarms.items; a < alarms.items + alarms.n; a++) {
         bool of_cluster = a->of_cluster || a->subject || !strcmp(a->code, "PEER_DISK");
         incomplete |= !strcmp(a->code, "AGENTS_MORE");
-        if (!a->only_warns) alarm_append(problems, a->code, of_cluster ? 0 : r.node_id, a->subject, a->text, a->next);
+        if (!a->only_warns) alarm_append(problems, a->code, of_cluster ? 0 : r.node_id, a, a->text, a->next);
     }
     for (const struct alarm *a = alarms.items; incomplete && a < alarms.items + alarms.n; a++)
         if (is_first_of_code(&alarms, a)) alerts_keep(problems, w->lead->state, NULL, a->code);

@@ -8,18 +8,22 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "scheduler/notify/admission.h"
+#include "scheduler/notify/grouped_alerts.h"
 #include "scheduler/reader/answer.h"
 #include "scheduler/reader/reader.h"
 #include "wire/health/master_alarms.h"
 
-#define LOOK_MS        2000
-#define LOOK_BYTES_MAX (64u << 20)
+#define LOOK_MS           2000
+#define LOOK_BYTES_MAX    (64u << 20)
+#define SMALL_STATE_BYTES (32u << 20)
 
 struct lookout {
     struct master_parts *parts;
     const struct alarm_watch *alarms;
     const struct outbox *outbox;
-    struct reader_request *request; /* under way, or NULL */
+    struct recorder *recorder;
+    enum { ALERTS_OFF, ALERTS_SEPARATE, ALERTS_GROUPED } mode; /* of the current look */
+    struct reader_request *request;                            /* under way, or NULL */
     bool proposing;
     uint64_t due_ms;
     struct debounce debounce;
@@ -64,13 +68,22 @@ static void changes_propose(struct lookout *l, const struct look *look) {
     l->proposing = leader_propose(lead, NULL, change, on_applied, l) == 0;
 }
 
+static void look_group(struct look *look, const struct state *state) {
+    struct buf separate = look->problems;
+    buf_init(&look->problems, LOOK_BYTES_MAX);
+    alerts_group(state, &separate, clock_wall_ms(), &look->problems);
+    buf_done(&separate);
+}
+
 static void look_finish(struct lookout *l, const uint8_t *answer, size_t len) {
     struct look look;
     buf_init(&look.problems, LOOK_BYTES_MAX);
-    masters_add(&look, l->parts->lead);
+    if (l->mode == ALERTS_SEPARATE) masters_add(&look, l->parts->lead);
     alarm_watch_list(l->alarms, &look.problems);
     if (len) (void)buf_append(&look.problems, answer, len);
-    if (!look.problems.failed) changes_propose(l, &look);
+    if (!look.problems.failed) recorder_take_problems(l->recorder, &look.problems, clock_mono_ms());
+    if (!look.problems.failed && l->mode == ALERTS_GROUPED) look_group(&look, l->parts->lead->state);
+    if (!look.problems.failed && l->mode != ALERTS_OFF) changes_propose(l, &look);
     buf_done(&look.problems);
 }
 
@@ -99,11 +112,28 @@ static void look_now(struct lookout *l, const struct question *q) {
     soft_done(&soft);
 }
 
+/* A long question makes the reader keep a copy of the state. The history alone is not worth that in a large cluster. */
+static bool needs_question(const struct lookout *l, const struct state *state) {
+    struct state_counts counts;
+    state_counts(state, &counts);
+    if (l->mode == ALERTS_SEPARATE) return true;
+    return state_service_count(state) > 0 && (l->mode == ALERTS_GROUPED || counts.bytes <= SMALL_STATE_BYTES);
+}
+
 void lookout_tick(struct lookout *l, uint64_t now_ms) {
     if (l->request || now_ms < l->due_ms) return;
-    const struct question q = {.kind = QUESTION_TROUBLES, .encoding = ENCODING_JSON, .limit = UINT64_MAX};
+    const struct state *state = l->parts->lead->state;
+    l->mode = state_config(state)->webhook_grouping ? ALERTS_GROUPED : ALERTS_SEPARATE;
+    if (!state_secret(state, SECRET_OF_CLUSTER, WEBHOOK_URL, 0)) l->mode = ALERTS_OFF;
+    if (l->mode == ALERTS_OFF) debounce_reset(&l->debounce);
+    const struct question q = {.kind = QUESTION_TROUBLES,
+                               .encoding = ENCODING_JSON,
+                               .limit = UINT64_MAX,
+                               .without_machines = l->mode != ALERTS_SEPARATE};
     l->due_ms = now_ms + LOOK_MS;
-    if (question_is_short(&q, l->parts->lead->state))
+    if (!needs_question(l, state))
+        look_finish(l, NULL, 0);
+    else if (question_is_short(&q, state))
         look_now(l, &q);
     else
         l->request = reader_ask(l->parts->reader, &q, on_answer, l);
@@ -115,12 +145,14 @@ void lookout_reset(struct lookout *l) {
     debounce_reset(&l->debounce);
 }
 
-struct lookout *lookout_new(struct master_parts *parts, const struct alarm_watch *alarms, const struct outbox *outbox) {
+struct lookout *lookout_new(struct master_parts *parts, const struct alarm_watch *alarms, const struct outbox *outbox,
+                            struct recorder *recorder) {
     struct lookout *l = calloc(1, sizeof *l);
     CHECK(l);
     l->parts = parts;
     l->alarms = alarms;
     l->outbox = outbox;
+    l->recorder = recorder;
     return l;
 }
 

@@ -21,7 +21,8 @@ enum message_event message_event_of(const struct state *state, const struct noti
     if (!strcmp(notice->kind, NOTICE_OF_HOOK)) return MESSAGE_TEST;
     if (id == notice->number) return MESSAGE_BEGAN;
     enum message_event event = MESSAGE_ENDED;
-    bool is_replaced = !strcmp(notice->kind, KIND_SUMMARY) || !strchr(notice->name, '\t');
+    bool is_replaced =
+        !strcmp(notice->kind, KIND_SUMMARY) || !strchr(notice->name, '\t') || notice_is_of_incident(notice);
     for (const struct notice *n = NULL; (n = state_notice_after(state, n)) && n->number < id;) {
         if ((n->end && n->end <= id) || !notices_share_subject(n, notice)) continue;
         if (!n->end && !is_replaced) return MESSAGE_IMPROVED;
@@ -55,6 +56,7 @@ static void sentence_say(const struct message *m, const struct problem *p, const
         if (m->event == MESSAGE_IMPROVED)
             (void)buf_printf(ret, ": resolved (another problem is still active): %s", p->text);
     }
+    if (m->drill) (void)buf_append_str(ret, " (during a drill)");
     if (m->id == n->number && n->dropped)
         (void)buf_printf(ret, " (%" PRIu64 " earlier messages were dropped, because the queue was full)", n->dropped);
     for (size_t i = 0; i < ret->len; i++) /* A reason must not pose as a further message. */
@@ -108,6 +110,7 @@ void message_write(const struct message *message, const char *cluster, struct bu
     member_string(&w, "name", name);
     member_string(&w, "reason", problem.text);
     member_u64(&w, "wall_ms", message->id != notice->number ? notice->ended_wall_ms : notice->begun_wall_ms);
+    if (message->drill) member_bool(&w, "drill", true);
     json_end_object(&w);
     buf_done(&sentence);
     buf_done(&escaped);

@@ -27,6 +27,7 @@ struct message {
     uint64_t id; /* the notice's `number` or `end` */
     enum message_event event;
     bool brief; /* the reason is left out, because the receiver did not accept it */
+    bool drill; /* the alert fired during a drill */
 };
 
 enum message_event message_event_of(const struct state *state, const struct notice *notice, uint64_t id);

@@ -16,6 +16,7 @@
 
 #define HEARTBEAT_MS    60000
 #define QUORUM_RETRY_MS 1000
+#define SETTLE_MS       3000
 
 struct target {
     const char *key;       /* the name of its secret */
@@ -32,6 +33,7 @@ struct target {
 struct notifier {
     struct leader *lead;
     struct lookout *lookout;
+    struct recorder *recorder;
     struct target webhook, heartbeat;
     uint64_t message; /* that the webhook's request carries */
     struct outbox outbox;
@@ -115,16 +117,12 @@ static void webhook_tick(struct notifier *n, uint64_t now_ms) {
     const struct secret *secret = target_follow(n, t);
     if (t->secret != followed) n->outbox = (struct outbox){0};
     int rc = target_result(t, now_ms);
-    if (!secret) {
-        lookout_reset(n->lookout);
-        return;
-    }
+    if (!secret) return;
     uint64_t dropped = n->outbox.dropped;
     if (rc == 0 || rc == ERR_IO) outbox_result(&n->outbox, n->message, t->delivery, t->retry_after_ms, now_ms);
     uint64_t finished = t->waits ? 0 : outbox_finished(&n->outbox, n->lead->state);
     if (finished)
         t->waits = leader_propose(n->lead, NULL, COMMAND(notice_sent, .message = finished), on_sent_applied, n) == 0;
-    lookout_tick(n->lookout, now_ms);
     if (target_is_due(t, now_ms)) webhook_send(n, secret, now_ms);
     if (n->outbox.dropped != dropped)
         log_event(LOG_WARN, "notify_dropped", "messages=%" PRIu64 " why=\"%s\"", n->outbox.dropped - dropped,
@@ -162,13 +160,26 @@ static void heartbeat_tick(struct notifier *n, uint64_t now_ms) {
 void notifier_tick(struct notifier *n, uint64_t now_ms) {
     webhook_tick(n, now_ms);
     heartbeat_tick(n, now_ms);
-    if (n->webhook.secret || n->heartbeat.secret)
+    bool records = n->lead->current && state_keeps_incidents(n->lead->state);
+    if (records) recorder_tick(n->recorder, clock_mono_ms());
+    /* A new leader has more urgent work, and every service looks unconfirmed until its agents have reconnected. */
+    bool watches = records && leader_current_for_ms(n->lead) >= SETTLE_MS;
+    if (n->webhook.secret || watches)
+        lookout_tick(n->lookout, now_ms);
+    else
+        lookout_reset(n->lookout);
+    if (n->webhook.secret || n->heartbeat.secret || watches)
         alarm_watch_tick(&n->alarms, now_ms);
     else
         alarm_watch_reset(&n->alarms);
 }
 
+void notifier_term_began(struct notifier *n) {
+    recorder_term_began(n->recorder);
+}
+
 void notifier_term_ended(struct notifier *n) {
+    recorder_term_ended(n->recorder);
     target_reset(&n->webhook);
     target_reset(&n->heartbeat);
     alarm_watch_reset(&n->alarms);
@@ -191,7 +202,8 @@ struct notifier *notifier_new(struct master_parts *parts, struct alarm_sources s
     CHECK(n);
     n->lead = parts->lead;
     n->alarms = (struct alarm_watch){.lead = parts->lead, .sources = sources};
-    n->lookout = lookout_new(parts, &n->alarms, &n->outbox);
+    n->recorder = recorder_new(parts);
+    n->lookout = lookout_new(parts, &n->alarms, &n->outbox, n->recorder);
     n->webhook.key = WEBHOOK_URL;
     n->heartbeat.key = HEARTBEAT_URL;
     return n;
@@ -202,6 +214,7 @@ void notifier_free(struct notifier *n) {
     web_call_free(n->webhook.call);
     web_call_free(n->heartbeat.call);
     lookout_free(n->lookout);
+    recorder_free(n->recorder);
     alarm_watch_reset(&n->alarms);
     free(n);
 }

@@ -9,6 +9,10 @@
  *   admission.c    pure: shares the queue between roles and kinds of problems
  *   outbox.c       pure: the order of requests, and their retries
  *   message.c      pure: the body of a message
+ *   recorder.c     writes the incident history
+ *   tracker.c      pure: decides when a problem enters the history, and when it has ended
+ *   grouping.c     pure: groups the history into incidents, which impact.c summarizes
+ *   grouped_alerts.c  pure: replaces the problems of one incident with a single alert
  *   web_call.c     one HTTP request, on a thread of its own
  *
  * A URL is opened only for the moment of a request, and is part of no text that this directory writes. */
@@ -24,6 +28,7 @@ struct notifier *notifier_new(struct master_parts *parts, struct alarm_sources s
 void notifier_free(struct notifier *n);
 /* Call it on every master. */
 void notifier_tick(struct notifier *n, uint64_t now_ms);
+void notifier_term_began(struct notifier *n); /* this master has become current */
 void notifier_term_ended(struct notifier *n);
 void notifier_alarms(const struct notifier *n, struct alarms *ret); /* NOTIFY_FAILS */
 

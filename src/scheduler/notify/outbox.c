@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "scheduler/notify/subject.h"
+#include "scheduler/state/incidents/history.h"
 
 #define BACKOFF_MS_MAX  60000
 #define UNTRIED_WAIT_MS 4000   /* the longest backoff while a probe could try a new message */
@@ -135,7 +136,8 @@ bool outbox_next(struct outbox *o, const struct state *state, uint64_t now_ms, s
     i = i < owed.count ? line_choose(o, &owed, i, now_ms) : retry_choose(o, &owed, now_ms);
     if (i >= owed.count) return false;
     o->items[i].brief |= o->items[i].strikes > 0;
-    *ret = (struct message){owed.items[i].notice, owed.items[i].id, o->items[i].event, o->items[i].brief};
+    *ret = (struct message){owed.items[i].notice, owed.items[i].id, o->items[i].event, .brief = o->items[i].brief};
+    ret->drill = incident_drill_at(state, ret->notice->begun_wall_ms) != NULL;
     return true;
 }
 

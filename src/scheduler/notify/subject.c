@@ -30,3 +30,7 @@ bool notices_share_subject(const struct notice *a, const struct notice *b) {
 bool notice_is_of_role(const struct notice *notice) {
     return !strcmp(notice->kind, "service") || !strcmp(notice->kind, "job");
 }
+
+bool notice_is_of_incident(const struct notice *notice) {
+    return strstr(notice->name, "\t0" CAUSE_OF_INCIDENT) != NULL;
+}

@@ -10,7 +10,8 @@
 #include "scheduler/reader/problem.h"
 #include "scheduler/state/notices.h"
 
-#define KIND_SUMMARY "cluster" /* a notice that lists problems without a notice of their own */
+#define KIND_SUMMARY      "cluster"   /* a notice that lists problems without a notice of their own */
+#define CAUSE_OF_INCIDENT "incident " /* begins the cause of a notice that stands for a whole incident */
 
 void notice_name_of(const struct problem *problem, char ret[NOTICE_NAME_MAX + 1]);
 /* Returns the problem without its role and delay. It borrows from the notice and from `name`. */
@@ -18,5 +19,6 @@ struct problem notice_problem(const struct notice *notice, char name[NOTICE_NAME
 bool notices_share_subject(const struct notice *a, const struct notice *b);
 /* Whether the notice is about a service or a job. */
 bool notice_is_of_role(const struct notice *notice);
+bool notice_is_of_incident(const struct notice *notice);
 
 #endif

@@ -157,6 +157,7 @@ void planning_alarms(const struct planning *p, struct alarms *ret) {
                    "fix the machine and restart its agent, or drain it",
                    "agent %s: %s failed %" PRIu32 " times in a row on this agent but succeeds elsewhere", host,
                    s->service->name, s->failures);
+        alarms_last_on_agent(ret, s->agent->number);
     }
     if (p->zone_failed_ms && clock_mono_ms() - p->zone_failed_ms < ZONE_ALARM_MS)
         alarms_add(ret, "TIME_ZONE", 0,

@@ -17,6 +17,13 @@ struct problem {
     enum severity severity; /* only services and jobs have one */
     uint32_t role;          /* the internal framework of a service's role; 0: it is no service or job */
     uint32_t delay_ms;      /* how long it must last before its alert fires */
+    /* For the incident history; 0 or NULL where they do not apply. */
+    uint32_t agent;      /* whose machine is at fault */
+    uint32_t advice_at;  /* where the remedy begins in `text` */
+    uint64_t master;     /* that an alarm is about */
+    uint64_t volume;     /* likewise */
+    uint64_t dependency; /* the service whose outage affects this one */
+    const char *code;    /* static: the reason code of a service */
 };
 
 /* Shortens the strings to what a notice can store, and makes them valid UTF-8. NULL is an empty string. */

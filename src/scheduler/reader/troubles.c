@@ -5,10 +5,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/reason_codes.h"
 #include "scheduler/reader/problem.h"
 #include "scheduler/reader/services/diagnosis.h"
 #include "scheduler/state/notices.h"
+#include "scheduler/state/volumes/homes.h"
 #include "wire/health/agents.h"
 
 #define OUTAGE_DELAY_MS 40000 /* a service that stays down fires an alert, whatever explains it */
@@ -23,15 +25,33 @@ static void machine_list(struct buf *list, const struct view *view, const struct
     problem_append(list, &(struct problem){"machine", agent->hostname, .text = text, .delay_ms = PROBLEM_DELAY_MS});
 }
 
+/* Returns an agent that does not work and has a copy or a volume of the service, or 0. */
+static uint32_t failed_agent_of(const struct view *view, const struct service *service) {
+    for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));) {
+        const uint64_t copies[] = {slot->task, slot->old_task, slot->lost_task};
+        for (size_t i = 0; i < ARRAY_SIZE(copies); i++) {
+            const struct task *task = state_task(view->state, copies[i]);
+            if (task && view_agent_silent(view, task->agent)) return task->agent;
+        }
+        const struct agent *home = slot->task || service->job ? NULL : slot_home(view->state, slot).agent;
+        if (home && view_agent_silent(view, home->number)) return home->number;
+    }
+    return 0;
+}
+
 /* An outage is one problem, although its reason changes. So is a failed update with its rollback. */
-static void service_append(struct buf *list, const struct diagnosis *d) {
+static void service_append(struct buf *list, const struct view *view, const struct diagnosis *d) {
     char text[NOTICE_TEXT_MAX + 1], version[32];
     struct problem p = {d->service->job ? "job" : "service",
                         d->service->name,
                         .text = d->reason.len ? text : d->status,
                         .severity = d->health.severity,
                         .role = d->service->framework,
+                        .agent = failed_agent_of(view, d->service),
+                        .dependency = d->missing ? d->missing->number : 0,
+                        .code = d->missing ? SERVICE_REASON_DEPENDENCY_DOWN : d->reason_code,
                         .delay_ms = PROBLEM_DELAY_MS};
+    if (!p.agent && d->missing) p.agent = failed_agent_of(view, d->missing);
     if (d->reason.len) (void)snprintf(text, sizeof text, "%.*s", (int)d->reason.len, (const char *)d->reason.data);
     if (!d->health.trouble) p.delay_ms = d->health.severity == SEVERITY_DOWN ? OUTAGE_DELAY_MS : PROBLEM_NEVER;
     if (d->health.severity <= SEVERITY_DEGRADED) p.cause = d->missing ? SERVICE_REASON_DEPENDENCY_DOWN : d->reason_code;
@@ -48,14 +68,14 @@ static void service_list(struct buf *list, const struct view *view, const struct
     struct diagnosis d;
     if (state_version(view->state, service->version)->parsed->one_off) return;
     diagnose(view, service, budget, &d);
-    if (d.health.severity != SEVERITY_NONE) service_append(list, &d);
+    if (d.health.severity != SEVERITY_NONE) service_append(list, view, &d);
     diagnosis_done(&d);
 }
 
 void troubles_write(struct json_writer *w, const struct question *q, const struct view *view) {
     int64_t budget = DIAGNOSIS_BUDGET;
     for (const struct agent *a = NULL; view_goes_on(view, w) && (a = state_agent_next(view->state, a ? a->number : 0));)
-        machine_list(w->out, view, a);
+        if (!q->without_machines) machine_list(w->out, view, a);
     for (const struct service *s = NULL; view_goes_on(view, w) && (s = question_service_after(q, view->state, s));)
         service_list(w->out, view, s, &budget);
 }

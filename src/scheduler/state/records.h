@@ -74,7 +74,11 @@
     X(620, message_last, U64)  /* notices.h */                                                                         \
     X(700, stack_last, U64)                                                                                            \
     X(701, revision_last, U64)                                                                                         \
-    X(702, ticket_last, U64) /* services/stacks.h */                                                                   \
+    X(702, ticket_last, U64)  /* services/stacks.h */                                                                  \
+    X(1130, goal_voters, U32) /* these four are described in voter_goal.h */                                           \
+    X(1131, goal_masters, U32)                                                                                         \
+    X(1132, goal_spread, U32)                                                                                          \
+    X(1133, goal_standby, U64)                                                                                         \
     TABLE_COUNTERS(X)
 
 /* The last leader_started. */
@@ -119,6 +123,8 @@
       "time before a standby master replaces a failed voter (600000 in new clusters); 0 means never")                  \
     X(940, trash_keep_ms, U64, 0, 0, 31536000000,                                                                      \
       "time that removed volumes stay in the trash (604800000 from level 5); 0 turns the trash off")                   \
+    X(1150, webhook_grouping, U32, 0, 0, 1,                                                                            \
+      "if 1, the webhook gets one alert for each cause (1 for new webhooks from level 5)")                             \
     X(305, encryption, U32, 0, 0, 1, "if 1, stack traffic between machines is encrypted with WireGuard")               \
     X(306, key_generation, U32, 0, 0, 4294967295, "change this number to rotate the WireGuard keys of all agents")
 
@@ -151,7 +157,8 @@
     X(120, plain_http, NETWORKS)                                                                                       \
     X(230, region, REGION) /* domains.h */                                                                             \
     CONFIG_TEXTS(X)                                                                                                    \
-    X(400, agent_timeout_chosen, FLAG) /* an operator has set agent_timeout_ms: silence.h */
+    X(1151, webhook_grouping_chosen, FLAG) /* an operator has set webhook_grouping */                                  \
+    X(400, agent_timeout_chosen, FLAG)     /* an operator has set agent_timeout_ms: silence.h */
 
 /* A master that was added; those that the cluster began with have no record until the leader replaces them. */
 #define MEMBER_RECORD(X)                                                                                               \
@@ -160,7 +167,8 @@
     X(3, http, TEXT)                                                                                                   \
     X(4, link, TEXT)                                                                                                   \
     X(5, awaits_vote, FLAG) /* the leader may promote it: it joined with a token, or the leader demoted it */          \
-    X(677, demoting, FLAG)  /* the leader has decided to replace this voter */
+    X(677, demoting, FLAG)  /* the leader has decided to demote this voter */                                          \
+    X(1130, pinned, FLAG)   /* an operator has promoted it */
 
 /* The texts that /conclave/v1/agents shows as they are, in fields of the same names (admin.proto). */
 #define AGENT_SHOWN(X)                                                                                                 \

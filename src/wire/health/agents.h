@@ -13,6 +13,10 @@
 #define AGENT_GRACE_MS  10000 /* without progress, before an alarm fires */
 #define AGENT_STABLE_MS 10000 /* of uninterrupted progress, before a stall ends */
 
+/* The causes of an outage in the incident history, besides the names of stalls. */
+#define AGENT_OUTAGE_UNRESPONSIVE "unresponsive"
+#define AGENT_OUTAGE_SHUTDOWN     "shutdown"
+
 /* The likely cause of a stall. The log stores these numbers. */
 enum agent_stall {
     AGENT_STALL_NONE = 0,

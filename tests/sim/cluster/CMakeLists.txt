@@ -6,10 +6,15 @@ add_library(conclave_cluster OBJECT agent.c cluster.c client.c copies.c exchange
   batches_judge.c batches_owner.c mutants_batches.c
   kept_agent.c kept_judge.c kept_owner.c restore.c mutants_volumes.c judge_pool.c mutants_pool.c ../../lib/pool_oracle.c ../../lib/pool_judged.c
   exchange_client.c health.c health_claims.c health_faults.c health_operator.c health_webhook.c mutants_health.c peers_switch.c
+  incidents/history_judge.c incidents/mutants_history.c
   overload.c mutants_overload.c
+  voters/placement.c voters/placement_judge.c voters/mutants_voters.c
+  voters/rot.c voters/mutants_scrub.c
   failover.c failover_images.c failover_volumes.c failover_workload.c mutants_failover.c
   revisions_judge.c revisions_owner.c mutants_revisions.c
   undo_agent.c undo_judge.c undo_owner.c mutants_undo.c
+  backups/administrator.c backups/agent_jobs.c backups/checks.c backups/disasters.c backups/planted_bugs.c
+  backups/storage.c
   maintenance.c mutants_maintenance.c networks.c
   quotas.c ../../lib/quota_model.c
   stock.c stock_judge.c mutants_stock.c ../../lib/stock_draw.c
@@ -32,13 +37,21 @@ foreach(symbol store_append store_truncate store_set_vote store_bootstrap store_
                container_dir_text question_is_short # failover_images.c, failover.c
                contention_judge image_judge risk_of room_search successor_wait # mutants_failover.c
                write_window_admits # mutants_overload.c
+               replica_change voter_policy_next voter_policy_fatal_zone # voters/
+               tracker_observe tracker_changes tracker_adopt leader_gap_report incidents_group # incidents/
                keys_load # health_webhook.c
+               store_scrub_begin store_scrub_step store_repair_step # voters/rot.c
+               wal_extent_from wal_mark_damaged file_repair_write file_check_read_back # voters/mutants_scrub.c
+               wal_rewrite forced_snapshot_begin wal_segment_header_decode # likewise
                order_clears # mutants_order.c
                service_restore restore_plan_new revision_end deployment_put_check # mutants_revisions.c
                restore_plan_of_command # likewise
                volume_job_plan volume_job_tell removal_origin_keep point_expiry_ms # mutants_undo.c
                rollback_trash_add rollback_continue # likewise
                hello_make # undo_agent.c
+               replica_snapshot_wanted kept_snapshot_follow # backups/storage.c
+               backup_job_lease agents_send_backup_orders volume_manifest_backup # backups/planted_bugs.c
+               volume_backup_progress lost_volume_backup data_plan_of_recovery recovery_end # likewise
                lease_until_ms lease_wait_ms lease_book_grant lease_book_ends agents_leases_take replica_read # mutants_leases.c
                slot_locked apply_agent_forget service_drop locks_begin_incarnation # likewise
                leaf_view conversion_decide agent_fits agent_free_resources sessions_operations_redeliver # mutants_stock.c
@@ -102,6 +115,15 @@ set_tests_properties(sim_l_3 PROPERTIES LABELS sim TIMEOUT 400)
 # Snapshots, restores, the trash and rollbacks with data.
 add_test(NAME sim_m_3 COMMAND conclave_sim --seeds 1..10 --mode m --voters 3)
 set_tests_properties(sim_m_3 PROPERTIES LABELS sim TIMEOUT 400)
+
+# Backups, pruning and the recovery of lost volumes.
+add_test(NAME sim_n_3 COMMAND conclave_sim --seeds 1..4 --mode n --voters 3)
+set_tests_properties(sim_n_3 PROPERTIES LABELS sim TIMEOUT 400)
+
+# Voter placement and scrubbing.
+add_test(NAME sim_o_3 COMMAND conclave_sim --seeds 1..10 --mode o --voters 3)
+add_test(NAME sim_o_5 COMMAND conclave_sim --seeds 1..3 --mode o --voters 5)
+set_tests_properties(sim_o_3 sim_o_5 PROPERTIES LABELS sim TIMEOUT 400)
 
 # Every mutant at its known seed (tests/mutants/seeds.tsv).
 add_test(NAME sim_mutants COMMAND python3 -B "${PROJECT_SOURCE_DIR}/tools/dev/sim.py" --mutants)

@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "conditions.h"
+#include "incidents/history_judge.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/services/services.h"
 #include "wire/json.h"
@@ -51,12 +52,28 @@ unsigned health_copies(const struct cluster *c, const char *name) {
     return count;
 }
 
+static void leadership_observe(struct cluster *c) {
+    struct health_run *run = c->health;
+    const struct host *leader = nemesis_leader(c);
+    unsigned storing = 0;
+    for (unsigned i = 0; leader != NULL && i < c->cfg.voters; i++) {
+        const struct host *h = &c->hosts[i];
+        storing += h->up && !h->disk_hung && h->paused_until_us != PARKED_US && h->harm != HARM_WIPED &&
+                   !health_drops(leader, h, true, PADDING_BYTES) && !health_drops(h, leader, true, PADDING_BYTES);
+    }
+    if (run->fault_count > 0 && leader != run->steady_leader) run->steady_leader = NULL;
+    if (storing > c->cfg.voters / 2 && leader->paused_until_us != PARKED_US) run->quorum_ms = cluster_ms(c);
+    if (cluster_ms(c) - run->quorum_ms > run->longest_outage_ms)
+        run->longest_outage_ms = cluster_ms(c) - run->quorum_ms;
+}
+
 void health_step(struct cluster *c) {
     struct health_run *run = c->health;
     struct host *leader = nemesis_leader(c);
     if (run->busy && leader != NULL && leader->tickets < 4 && cluster_chance(c, 400))
         host_propose(leader, 1, cluster_chance(c, 100) ? 3000 : 100);
     cluster_run(c, HEALTH_STEP_MS);
+    leadership_observe(c);
     for (unsigned i = 0; i < HEALTH_SERVICES; i++) {
         if (health_copies(c, health_service_names[i]) > 0)
             run->down_ms[i] = 0;
@@ -136,6 +153,7 @@ bool health_machines_start(struct cluster *c) {
     for (unsigned i = 0; i < c->host_count; i++)
         host_start(&c->hosts[i]);
     if (!cluster_until(c, agents_registered, SETUP_MS) ||
+        (!c->health->grouped && operator_send(nemesis_leader(c), "PUT", "config", "{\"webhook_grouping\":0}") != 200) ||
         operator_send(nemesis_leader(c), "PUT", "config/webhook_url", "{\"text\":\"http://localhost/\"}") != 200) {
         cluster_red(c, "health-setup", "the agents do not register, or the webhook cannot be set");
         return false;
@@ -225,11 +243,15 @@ void health_seed(struct cluster *c) {
     run.busy = c->struck[STRIKE_BUSY] = nemesis_one_in(c, 2);
     run.agent_timeout_ms = nemesis_one_in(c, 6) ? 0 : SHORT_TIMEOUT_MS;
     c->snapshot_bytes = nemesis_one_in(c, 3) ? 60u << 10 : 1u << 30;
+    run.grouped = c->cfg.seed % 2 == 0;
     bool faultless = nemesis_one_in(c, 8);
     if (faultless) slowness_draw(c);
     health_cluster_start(c);
     if (c->red) return;
+    run.steady_leader = nemesis_leader(c);
+    run.longest_outage_ms = run.alerts_fired = 0;
     if (!faultless) health_faults_inject(c);
+    const unsigned fault_count = run.fault_count;
     if (run.busy) health_deploy(c, LATE_SERVICE, AGENTS_MAX, NULL);
     if (run.fault_count == 0)
         faultless_watch(c);
@@ -237,4 +259,5 @@ void health_seed(struct cluster *c) {
         faults_endure(c);
     if (!c->red) answers_check(c);
     if (!c->red) recovery_check(c);
+    if (!c->red && fault_count > 0) history_judge(c, fault_count);
 }

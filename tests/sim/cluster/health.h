@@ -7,6 +7,7 @@
  *   health_operator.c  the operator's HTTP client
  *   health_webhook.c   the webhook receiver
  *   health_claims.c    tests each answer of the cluster in a forked copy of the run, with the faults still in place
+ *   incidents/         compares the incident history with the faults, under further rules
  *   mutants_health.c   the planted bugs
  *
  * A red seed names the rule that it broke:
@@ -47,7 +48,7 @@ struct partial_fault {
 };
 
 struct open_alert {
-    char kind[32], name[160];
+    char kind[32], name[160], reason[704];
 };
 
 struct health_run {
@@ -58,7 +59,10 @@ struct health_run {
     unsigned fault_count;
     uint64_t down_ms[HEALTH_SERVICES]; /* how long the current outage has lasted while there was a leader */
     struct open_alert alerts[HEALTH_ALERTS_MAX];
-    unsigned alert_count;
+    unsigned alert_count, alerts_fired;
+    bool grouped;                          /* the webhook gets one alert for each cause */
+    const struct host *steady_leader;      /* NULL if the leader has changed during the faults */
+    uint64_t quorum_ms, longest_outage_ms; /* when a leader last had a majority with working disks */
     struct arena answers;
 };
 
@@ -81,6 +85,7 @@ uint64_t health_patience_ms(const struct cluster *c);
 /* ---- health_faults.c ---- */
 
 void health_faults_inject(struct cluster *c);
+bool health_is_network_fault(enum strike kind);
 void health_faults_heal(struct cluster *c);
 unsigned health_faults_on(const struct cluster *c, enum runs runs);
 /* Whether a fault drops a message of `len` bytes now. `dialled`: the sender opened the connection. */
@@ -101,6 +106,8 @@ const Conclave__Admin__Status *operator_status(struct cluster *c);
 /* ---- health_webhook.c ---- */
 
 struct open_alert *webhook_alert(const struct cluster *c, const char *kind, const char *name); /* or NULL */
+/* Whether the service has an open alert, or a grouped alert lists it as down. */
+bool webhook_knows_outage(const struct cluster *c, const char *service);
 
 /* ---- health_claims.c ---- */
 

@@ -206,7 +206,7 @@ static void alerts_check(struct cluster *c) {
     for (unsigned i = 0; i < HEALTH_SERVICES; i++) {
         if (c->health->down_ms[i] < HEALTH_ASK_MS) continue;
         c->struck[STRIKE_TRIED_ALERT] = true;
-        if (webhook_alert(c, "service", health_service_names[i]) == NULL)
+        if (!webhook_knows_outage(c, health_service_names[i]))
             health_trial_run(c, unsent_alert_try, health_service_names[i]);
     }
 }

@@ -101,7 +101,7 @@ static void fault_start(struct partial_fault *f) {
     }
 }
 
-static bool is_network_fault(enum strike kind) {
+bool health_is_network_fault(enum strike kind) {
     return kind == STRIKE_LARGE_PACKETS || kind == STRIKE_LASTING_CUT || kind == STRIKE_FIREWALL ||
            kind == STRIKE_PERIODIC;
 }
@@ -128,7 +128,7 @@ static struct partial_fault fault_draw(struct cluster *c) {
 
 static bool fault_announce(struct cluster *c, const struct partial_fault *f) {
     const char *kind = strike_names[f->kind], *peer = f->peer != NULL ? f->peer->name : "all";
-    if (!is_network_fault(f->kind)) return nemesis_may(c, "%s: %s", kind, f->host->name);
+    if (!health_is_network_fault(f->kind)) return nemesis_may(c, "%s: %s", kind, f->host->name);
     if (f->kind == STRIKE_PERIODIC)
         return nemesis_may(c, "%s: %s <-> %s, down for %u ms, up for %u ms", kind, f->host->name, peer,
                            (unsigned)f->down_ms, (unsigned)f->up_ms);
@@ -137,7 +137,7 @@ static bool fault_announce(struct cluster *c, const struct partial_fault *f) {
 
 /* A machine has one fault of its own at a time, and only one master loses its data (see harm.c). */
 static bool faults_conflict(const struct partial_fault *a, const struct partial_fault *b) {
-    if (is_network_fault(a->kind) || is_network_fault(b->kind)) return false;
+    if (health_is_network_fault(a->kind) || health_is_network_fault(b->kind)) return false;
     bool masters = a->host->runs == RUNS_MASTER && b->host->runs == RUNS_MASTER;
     return a->host == b->host || (masters && a->kind == STRIKE_EMPTIED && b->kind == STRIKE_EMPTIED);
 }

@@ -18,6 +18,14 @@ struct open_alert *webhook_alert(const struct cluster *c, const char *kind, cons
     return NULL;
 }
 
+bool webhook_knows_outage(const struct cluster *c, const char *service) {
+    for (const struct open_alert *a = c->health->alerts; a < c->health->alerts + c->health->alert_count; a++) {
+        const char *listed = strstr(a->reason, service);
+        if (c->health->grouped && listed != NULL && strstr(listed, "(down)") != NULL) return true;
+    }
+    return webhook_alert(c, "service", service) != NULL;
+}
+
 /* The values that are read here contain no escapes. */
 static void field_copy(const char *json, const char *key, char *ret, size_t size) {
     char pattern[32];
@@ -35,9 +43,12 @@ static void message_receive(struct cluster *c, const char *json) {
     field_copy(json, "event", event, sizeof event);
     field_copy(json, "kind", alert.kind, sizeof alert.kind);
     field_copy(json, "name", alert.name, sizeof alert.name);
+    field_copy(json, "reason", alert.reason, sizeof alert.reason);
+    run->alerts_fired += strcmp(event, "began") == 0;
     cluster_say(c, shim_host, "WEBHOOK %s %s %s: %s", event, alert.kind, alert.name, json);
     struct open_alert *known = webhook_alert(c, alert.kind, alert.name);
     if (known != NULL && strcmp(event, "ended") == 0) *known = run->alerts[--run->alert_count];
+    if (known != NULL && strcmp(event, "began") == 0) *known = alert;
     if (known != NULL || strcmp(event, "began") != 0) return;
     CHECK(run->alert_count < HEALTH_ALERTS_MAX);
     run->alerts[run->alert_count++] = alert;
@@ -79,10 +90,11 @@ void web_call_free(struct web_call *c) {
 
 __typeof__(keys_load) __wrap_keys_load;
 
-/* The webhook's URL is a secret, so each master of the health checker finds the same key in its key file. */
+/* The webhook's URL and the backup credentials are sealed, so each master finds the same key in its key file. */
 int __wrap_keys_load(struct keys *keys, const char *path, struct err *err) {
     static struct keys stored;
-    if (shim_host->c->health == NULL) return err_set(err, ERR_NOT_FOUND, "%.100s does not exist", path);
+    if (shim_host->c->health == NULL && shim_host->c->cfg.mode != MODE_BACKUPS)
+        return err_set(err, ERR_NOT_FOUND, "%.100s does not exist", path);
     if (stored.count == 0) CHECK(keys_add(&stored, (const uint8_t[SEAL_KEY_BYTES]){1}));
     *keys = stored;
     return 0;

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "scheduler/apply/volumes/apply_volumes.h"
+#include "scheduler/state/incidents/history.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/services/service_change.h"
 
@@ -191,12 +192,24 @@ static bool is_failover(const struct state *state, const struct volume *v) {
     return !from || from->shutdown_wall_ms || agent_sheds_copies(from, false);
 }
 
+/* Call this before the sides are swapped. */
+static void failover_record(struct apply *a, const struct volume *v) {
+    const struct agent *secondary = volume_secondary(a->state, v);
+    char text[INCIDENT_TEXT_MAX + 1];
+    (void)snprintf(text, sizeof text, "Volume %.128s failed over from %.100s to %.100s", v->name, v->machine,
+                   secondary ? secondary->hostname : "its secondary");
+    const struct incident_facts facts = {INCIDENT_VOLUME,       v->name,        .cause = "failover", .text = text,
+                                         .machine = v->machine, .role = v->role};
+    incident_entry_end(a->state, incident_entry_add(a->state, &facts, a->wall_ms), a->wall_ms);
+}
+
 /* Rule 2. The plain companions of a move that is not whole hinder it too. */
 static enum outcome_code companions_swap(struct apply *a, const struct volume *volume) {
     const struct volume *all[VOLUMES_MOVING_MAX];
     if (volume_swap_hindrance(a->state, volume)) return OUTCOME_NO_CHANGE;
     for (uint32_t i = 0, count = volume_companions(a->state, volume, all); i < count; i++) {
         bool fails_over = state_cares_for_replicas(a->state) && is_failover(a->state, all[i]);
+        if (fails_over) failover_record(a, all[i]);
         sides_swap(a, all[i]);
         if (fails_over) volume_change(a->state, all[i])->failover_ms = slot_time(a->state->cluster_ms);
     }

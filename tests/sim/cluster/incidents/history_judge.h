@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Compares the incident history with the faults that the health checker has injected. A red seed names its rule:
+ *
+ *   incident-missing   Each fault that has an effect is recorded with its machine and a matching cause.
+ *   incident-duration  Its duration is right within 5 s.
+ *   incident-blames    No healthy machine is recorded as failed.
+ *   incident-repeats   A periodic fault has one entry, and a dead machine causes one incident and one grouped alert.
+ *   incident-stays     Every incident ends after healing. */
+#ifndef CONCLAVE_TESTS_SIM_CLUSTER_INCIDENTS_HISTORY_JUDGE_H
+#define CONCLAVE_TESTS_SIM_CLUSTER_INCIDENTS_HISTORY_JUDGE_H
+
+#include "../health.h"
+
+/* Call it when the cluster has recovered from the first `fault_count` faults of the run. */
+void history_judge(struct cluster *c, unsigned fault_count);
+
+#endif

@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The incident history, its grouping, and the grouped alerts. */
+#include "../lib/cmocka_all.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "scheduler/notify/admission.h"
+#include "scheduler/notify/grouped_alerts.h"
+#include "scheduler/notify/tracker.h"
+#include "scheduler/state/command.h"
+#include "state_world.h"
+
+#define DO(...)       world_apply(&w, make_packed(COMMAND(__VA_ARGS__)->message))
+#define BEGIN(...)    begin(&(struct incident_facts){__VA_ARGS__})
+#define MACHINE(host) BEGIN(INCIDENT_MACHINE, host, host, "unresponsive", "it is silent", .machine = (host))
+#define OUTAGE(service, host)                                                                                          \
+    BEGIN(INCIDENT_SERVICE, service, "4", "COPIES_FAILING", .machine = (host), .role = (service))
+
+static struct world w;
+static struct {
+    uint64_t now_ms;
+    struct tracker tracker;
+    struct debounce debounce;
+    struct buf problems;
+    unsigned commands;
+} lead;
+
+static void pass(uint64_t ms) {
+    lead.now_ms += ms;
+    make_time(lead.now_ms, lead.now_ms);
+}
+
+static int set_up(void **unused) {
+    (void)unused;
+    world_start(&w);
+    memset(&lead, 0, sizeof lead);
+    buf_init(&lead.problems, 1u << 20);
+    pass(100000000);
+    return 0;
+}
+
+static int tear_down(void **unused) {
+    (void)unused;
+    tracker_reset(&lead.tracker);
+    debounce_reset(&lead.debounce);
+    buf_done(&lead.problems);
+    world_close(&w);
+    return 0;
+}
+
+static void rows_apply(Conclave__Log__IncidentEntry *rows, size_t count) {
+    Conclave__Log__IncidentEntry *list[INCIDENT_CHANGES_MAX];
+    for (size_t i = 0; i < count; i++)
+        list[i] = &rows[i];
+    assert_int_equal(DO(incident_change, .n_entries = count, .entries = list), OUTCOME_OK);
+    lead.commands++;
+}
+
+static uint64_t begin(const struct incident_facts *facts) {
+    Conclave__Log__IncidentEntry row = incident_row(facts, 0);
+    rows_apply(&row, 1);
+    return incident_entry_find(w.state, facts->kind, row.name, NULL)->number;
+}
+
+static void end(uint64_t number) {
+    const struct incident_entry *e = state_incident_entry(w.state, number);
+    Conclave__Log__IncidentEntry row =
+        incident_row(&(struct incident_facts){e->kind, .cause = e->cause, .machine = e->machine}, 0);
+    row.number = number;
+    row.has_ended_ago_ms = true;
+    rows_apply(&row, 1);
+}
+
+static unsigned entry_count(void) {
+    unsigned count = 0;
+    for (const struct incident_entry *e = NULL; (e = incident_entry_after(w.state, e));)
+        count++;
+    return count;
+}
+
+static uint64_t incident_of(uint64_t number) {
+    struct grouping groups;
+    incidents_group(w.state, &groups);
+    return groups.items[groups.items[grouping_find(&groups, number)].first].entry->number;
+}
+
+static void machines_fail(unsigned machines, unsigned seconds) {
+    struct tracker_changes changes;
+    char name[16];
+    for (; seconds > 0; seconds--, pass(1000)) {
+        for (unsigned i = 0; i < machines; i++) {
+            (void)snprintf(name, sizeof name, "host%u", i);
+            const struct observation o = {{INCIDENT_MACHINE, name, .cause = "unresponsive"}, .delay_ms = 5000};
+            assert_int_equal(tracker_observe(&lead.tracker, &o, lead.now_ms), i < TRACKED_MACHINES);
+        }
+        tracker_round_end(&lead.tracker, SOURCE_MACHINES, lead.now_ms);
+        tracker_changes(&lead.tracker, w.state, lead.now_ms, lead.now_ms, &changes);
+        if (changes.count) rows_apply(changes.rows, changes.count);
+        tracker_proposed(&lead.tracker, lead.now_ms);
+    }
+}
+
+static void a_new_leader_ends_an_entry_with_its_whole_duration(void **unused) {
+    (void)unused;
+    machines_fail(1, 3);
+    machines_fail(0, 30);
+    assert_int_equal(entry_count(), 0);
+    machines_fail(1, 40);
+    tracker_reset(&lead.tracker);
+    tracker_adopt(&lead.tracker, w.state, lead.now_ms);
+    machines_fail(0, 30);
+    assert_int_equal(incident_entry_duration(state_incident_entry(w.state, 1), lead.now_ms), 40000);
+}
+
+static void flapping_causes_one_entry_and_four_commands(void **unused) {
+    (void)unused;
+    for (unsigned i = 0; i < 100; i++) {
+        machines_fail(1, 10);
+        machines_fail(0, 40);
+    }
+    machines_fail(0, 100);
+    assert_int_equal(entry_count(), 1);
+    assert_int_equal(lead.commands, 4);
+    assert_int_equal(state_incident_entry(w.state, 1)->count, 100);
+}
+
+static void fifty_thousand_failed_agents_cause_two_commands(void **unused) {
+    (void)unused;
+    machines_fail(50000, 8);
+    machines_fail(0, 8);
+    assert_int_equal(lead.commands, 2);
+    assert_int_equal(incident_of(TRACKED_MACHINES), 1);
+}
+
+static void a_full_class_drops_only_its_own_ended_entries(void **unused) {
+    (void)unused;
+    uint64_t machine = MACHINE("host1"), active = OUTAGE("db", NULL);
+    end(machine);
+    w.checked = false;
+    for (unsigned i = 0; i < INCIDENT_ROLE_ENTRIES + 5; i++)
+        end(OUTAGE("web", NULL));
+    assert_int_equal(entry_count(), INCIDENT_ROLE_ENTRIES + 1);
+    assert_true(state_incident_entry(w.state, machine) && state_incident_entry(w.state, active));
+}
+
+static void overlapping_in_time_is_not_a_common_cause(void **unused) {
+    (void)unused;
+    uint64_t id = BEGIN(INCIDENT_ELECTION, "2", .cause = "silence", .master = 1);
+    assert_int_equal(incident_of(BEGIN(INCIDENT_MASTER, "1", .cause = "down", .machine = "host1", .master = 1)), id);
+    assert_int_equal(incident_of(MACHINE("host1")), id);
+    pass(20000);
+    assert_int_equal(incident_of(OUTAGE("db", "host1")), id);
+    assert_int_equal(incident_of(BEGIN(INCIDENT_VOLUME, "rows", .machine = "host1")), id);
+    assert_int_not_equal(incident_of(OUTAGE("unrelated", NULL)), id);
+    assert_int_not_equal(incident_of(BEGIN(INCIDENT_ALARM, "VOLUME_SPLIT", .machine = "host1")), id);
+    assert_int_not_equal(incident_of(BEGIN(INCIDENT_ALARM, "NETWORK_PEER_SILENT", .machine = "host3")), id);
+    uint64_t second = MACHINE("host2");
+    assert_int_equal(incident_of(BEGIN(INCIDENT_ALARM, .name = "AGENTS_SILENT")), second);
+}
+
+static void webhook_set(uint64_t version) {
+    uint8_t bytes[SECRET_SEAL_BYTES + 8] = {1};
+    assert_int_equal(DO(secret_set, .role = (char *)SECRET_OF_CLUSTER, .name = (char *)WEBHOOK_URL,
+                        .kind = (char *)"secret", .version = version, .key_id = {16, bytes},
+                        .sealed = {sizeof bytes, bytes}),
+                     OUTCOME_OK);
+}
+
+/* Returns the messages of that time: "+NAME TEXT|" for a start or an update, and "-NAME|" for an end. */
+static const char *messages_within(unsigned seconds) {
+    static char heard[4096];
+    static const struct outbox outbox;
+    char *at = heard, name[NOTICE_NAME_MAX + 1];
+    for (*at = '\0'; seconds > 0; seconds--, pass(1000)) {
+        struct buf grouped;
+        struct admitted a;
+        buf_init(&grouped, 1u << 20);
+        alerts_group(w.state, &lead.problems, lead.now_ms, &grouped);
+        debounce_look(&lead.debounce, w.state, &grouped, lead.now_ms);
+        admission_choose(&lead.debounce, w.state, &outbox, &a);
+        DO(notice_change, .n_begun = a.begun_count, .begun = a.begun, .n_ended = a.ended_count, .ended = a.ended);
+        buf_done(&grouped);
+        for (const struct notice *n; (n = state_notice_due(w.state)); DO(notice_sent, .message = notice_message(n))) {
+            enum message_event event = message_event_of(w.state, n, notice_message(n));
+            (void)notice_problem(n, name);
+            if (event == MESSAGE_BEGAN) at += snprintf(at, 1024, "+%s %s|", name, n->text);
+            if (event > MESSAGE_BEGAN) at += snprintf(at, 1024, "-%s|", name);
+        }
+    }
+    return heard;
+}
+
+static void service_fails(const char *name, const char *host) {
+    (void)OUTAGE(name, host);
+    problem_append(&lead.problems, &(struct problem){"service", name, .text = "fails", .severity = SEVERITY_DOWN,
+                                                     .delay_ms = PROBLEM_DELAY_MS, .agent = host != NULL});
+}
+
+static void one_alert_follows_a_cause_and_hides_nothing_else(void **unused) {
+    (void)unused;
+    webhook_set(1);
+    uint64_t machine = MACHINE("host1");
+    service_fails("a", "host1");
+    assert_string_equal(messages_within(30), "+host1 it is silent. Affected: service a (down)|");
+    service_fails("b", "host1");
+    assert_string_equal(messages_within(30), "+host1 it is silent. Affected: services a, b (down)|");
+    debounce_reset(&lead.debounce); /* a new leader */
+    service_fails("c", "host1");
+    assert_string_equal(messages_within(30), "+host1 it is silent. Affected: services a, b, c (down)|");
+    service_fails("other", NULL);
+    assert_string_equal(messages_within(30), "+other fails|");
+    end(machine);
+    assert_string_equal(messages_within(30), "");
+    assert_string_equal(messages_within(60), "+a fails|+b fails|+c fails|-host1|");
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_new_leader_ends_an_entry_with_its_whole_duration, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(flapping_causes_one_entry_and_four_commands, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(fifty_thousand_failed_agents_cause_two_commands, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_full_class_drops_only_its_own_ended_entries, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(overlapping_in_time_is_not_a_common_cause, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(one_alert_follows_a_cause_and_hides_nothing_else, set_up, tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
