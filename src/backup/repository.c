@@ -7,12 +7,14 @@
 #include <sys/stat.h>
 
 #include "backup/manifest.h"
+#include "backup/storage.h"
 #include "base/check.h"
 
 #define OUTPUT_MAX           (512u << 20)
 #define FORGET_BATCH         1000 /* IDs in one command line */
 #define CHECK_PARTS_MAX      256  /* restic's limit */
 #define SPARSE_MINOR_VERSION 15
+#define REPAIR_MINOR_VERSION 16
 
 /* A lock that restic itself considers stale is always safe to remove, but restic never does that on its own. */
 static int run_locked(struct restic *r, const struct restic_command *command) {
@@ -29,8 +31,30 @@ int repository_target_probe(struct restic *r) {
     return rc && r->failure != FAILURE(WRONG_KEY) ? rc : 0;
 }
 
+/* restic writes a key and then the config file. If it was interrupted in between, version 0.14 adds a second key and
+ * may then choose the wrong one, and later versions refuse to continue. A key is deleted only if it protects no data. */
+static int unused_keys_remove(struct restic *r) {
+    struct storage_ids keys, snapshots, indexes;
+    if (!storage_list(r, "keys", &keys) || keys.count == 0) return 0;
+    if (!storage_list(r, "snapshots", &snapshots) || !storage_list(r, "index", &indexes))
+        return restic_fail(r, FAILURE(UNREACHABLE), "it has no config file, and cannot be listed; check the storage");
+    if (snapshots.count || indexes.count)
+        return restic_fail(
+            r, FAILURE(DAMAGED),
+            "it has backups but no config file; restore that file, or run conclave backup setup with another URL");
+    for (size_t i = 0; i < keys.count; i++)
+        if (!storage_key_remove(r, keys.items[i]))
+            return restic_fail(
+                r, FAILURE(CREDENTIALS),
+                "its creation was interrupted, and the target denied a deletion; delete its unused file keys/%s",
+                keys.items[i]);
+    return 0;
+}
+
 /* The version is fixed, so that a host with a newer restic creates a repository that every host can open. */
 int repository_create(struct restic *r) {
+    int rc = unused_keys_remove(r);
+    if (rc) return rc;
     return restic_run(r, &(struct restic_command){.words = RESTIC_WORDS("init", "--repository-version=2")});
 }
 
@@ -60,8 +84,9 @@ int repository_claim(struct restic *r, const Conclave__Restic__Snapshots *list, 
         uint64_t found = 0;
         if (restic_tag_number(list->snapshots[i], RESTIC_TAG_INCARNATION, &found) && found > incarnation)
             return restic_fail(r, FAILURE(SUPERSEDED),
-                               "a restored cluster (incarnation %" PRIu64 ") now uses this target; shut down this "
-                               "cluster, or run conclave backup setup with another URL",
+                               "a restored cluster (incarnation %" PRIu64
+                               ") now uses this target; shut down one of them. To keep this one, run conclave backup "
+                               "setup --take-over",
                                found);
     }
     if (!r->request->unlock) return 0;
@@ -113,6 +138,35 @@ int repository_save(struct restic *r, const struct repository_source *source, Co
     result->added_bytes = summary->data_added;
     *ret = list->snapshots[0];
     return 0;
+}
+
+/* The first stage of a check compares the index with the list of pack files. The next one would read every tree. */
+int repository_verify(struct restic *r, Conclave__Backup__Result *result) {
+    struct buf output;
+    buf_init(&output, OUTPUT_MAX);
+    const struct restic_command check = {
+        .words = RESTIC_WORDS("check", "--no-lock"), .output = &output, .stop_at = "check snapshots, trees and blobs"};
+    int rc = restic_run(r, &check);
+    buf_done(&output);
+    if (!r->lost_packs) return rc;
+    bool has_repair = r->version.major > 0 || r->version.minor >= REPAIR_MINOR_VERSION;
+    const struct restic_command repair = {.words = has_repair ? RESTIC_WORDS("repair", "index")
+                                                              : RESTIC_WORDS("rebuild-index")};
+    rc = run_locked(r, &repair);
+    if (rc && r->failure == FAILURE(CREDENTIALS))
+        return restic_fail(
+            r, FAILURE(DAMAGED),
+            "it has lost data, and the target denied the repair of its index; allow deletions, or set up a new target");
+    result->has_repaired = result->repaired = true; /* A repair that fails may still have changed the index. */
+    return rc;
+}
+
+int repository_read_back(struct restic *r, const char *snapshot) {
+    int rc = restic_run(r, &(struct restic_command){.words = RESTIC_WORDS("dump", "--no-lock", snapshot, "/")});
+    if (!rc || r->failure != FAILURE(DAMAGED)) return rc;
+    return restic_fail(r, FAILURE(DAMAGED),
+                       "the new backup shares damaged data with earlier ones; delete the pack files that restic check "
+                       "--read-data names, or set up a new target");
 }
 
 static int destination_check(struct restic *r, const char *path) {

@@ -81,7 +81,15 @@ def test_a_superseded_cluster_stops_with_an_alarm(site):
     site.target.restic(site.key, None, "tag", "--set", ",".join(tags), latest["id"])
     word = site.word("rows")
     site.rewrite("rows")
+    before = site.stored("snapshots")
     site.cli("backup", "run", status=1)
+    assert site.stored("snapshots") <= before, "it must find out before it uploads"
     site.cli("backup", "setup", site.target.url, status=1)
     assert "BACKUP_SUSPENDED" in json.dumps(site.get("status"))
     assert word_in_latest_manifest(site) == word
+
+    site.cli("backup", "setup", "--take-over")
+    site.cli("backup", "run")
+    assert int(site.json("backup", "ls")["backups"][0]["incarnation"]) == 8
+    assert "conclave-incarnation=8" in site.target.restic(site.key, "shop", "snapshots", "--no-lock", "--json")
+    assert "BACKUP_SUSPENDED" not in json.dumps(site.get("status"))

@@ -65,7 +65,7 @@ def bed(where, target):
         assert "no backups" in made.text(*RESTORE, status=1)
         made.shell("shop-db", "echo saved >/data/rows")
         made.cli("backup", "setup", target.url, "--no-run")
-        assert "has a backup" in made.text("backup", "test", "shop", status=1)
+        assert "has no backup of its current data" in made.text("backup", "test", "shop", status=1)
         made.cli("backup", "run")
         yield made
 
@@ -103,6 +103,11 @@ def save_master(bed: Testbed) -> None:
     shutil.copy(bed.masters[0].dir / "secrets.key", bed.where)
 
 
+def test_a_key_file_may_come_from_an_editor(bed, where):
+    (where / "key").write_text("\ufeff\r\n  Recovery key: " + bed.must("backup", "key"), encoding="utf-8")
+    bed.cli("backup", "setup", "--key-file", where / "key")
+
+
 def test_a_backup_whose_database_cannot_start_fails_the_test(bed):
     bed.shell("shop-db", "touch /data/corrupt")
     bed.cli("backup", "run")
@@ -122,6 +127,20 @@ def test_a_good_backup_passes_in_isolation(bed):
     assert "shop-web" not in output and "shop-migrate" not in output
     assert inventory(bed) == before
     until("the alarm clears", lambda: "BACKUP_TEST_FAILED" not in alarms(bed))
+
+
+def test_the_leader_removes_the_stack_of_a_killed_test(bed):
+    before = inventory(bed)
+    with bed.spawn("backup", "test", "shop") as client:
+        until("the test starts its services", lambda: len(bed.get("services")["services"]) > len(before[1]))
+        client.kill()
+    [lease] = (row for row in bed.get("volume-protections")["protections"] if row.get("lease_ms"))
+    assert inventory(bed) != before
+    shorter = {"protections": [{"volume": "", "enabled": False, "lease_ms": 500}]}
+    bed.api("POST", "volume-protections?source=shop", shorter, status=409)
+    bed.api("POST", f"volume-protections?source={lease['stack']}", shorter, status=200)
+    until("the stack is removed", lambda: inventory(bed) == before)
+    assert "backup-test" not in bed.text("stack", "ls")
 
 
 def test_a_rehearsal_does_not_affect_production(bed, target, where):
@@ -147,6 +166,7 @@ def test_a_rehearsal_does_not_affect_production(bed, target, where):
             assert "sealed" not in rehearsal.text("config", "get")
             assert bed.agents[0].host not in rehearsal.text("agent", "ls", "--json")
             rehearsal.cli("task", "exec", bed.copies("shop-db")[0]["task"], "true", status=1)
+            assert "has not been restored yet" in rehearsal.text("backup", "disable", "--yes", status=1)
             rehearsal.cli(*RESTORE, "--yes")
             assert [file.read_text() for file in rehearsal.agents[0].dir.rglob("rows")] == ["saved\n"]
             assert "rehearsal" in rehearsal.text("backup", "run", status=1)
@@ -189,10 +209,11 @@ def test_a_lost_host_is_recovered_and_its_return_overwrites_nothing(bed, target)
     target.stop()
     assert "was not restored" in bed.text(*RESTORE, "--yes", status=1)
     assert volumes(bed) == before and not bed.copies("shop-db"), "the database must wait for its data"
+    assert "backup restore --missing" in bed.text("why", "shop-db", status=ANY)
     target.start()
     bed.cli(*RESTORE, "--yes")
     assert bed.shell("shop-db", "cat /data/rows; echo recovered >/data/rows").stdout == "saved\nnewer\n"
-    until("the migration runs again", lambda: bed.shell("shop-db", "cat /data/schema").stdout == "2\n")
+    assert bed.shell("shop-db", "cat /data/schema").stdout == "2\n", "the migration must run again"
     until("the cluster is healthy", lambda: bed.cli("status", status=ANY).returncode == 0)
 
     lost.start()
@@ -219,3 +240,11 @@ def test_an_earlier_backup_can_replace_a_lost_volume(bed):
         bed.cli("volume", "restore", name, "--from", earlier)
     bed.cli("restart", "shop-db", "--wait", "60s")
     assert bed.shell("shop-db", "cat /data/rows").stdout == "saved\nnewer\n"
+
+
+def test_the_backup_of_a_deleted_volume_does_not_pass_for_its_successor(bed):
+    bed.cli("stop", "shop-db")
+    [home] = (machine for name, machine, state in volumes(bed) if (name, state) == ("shop_journal", "kept"))
+    bed.cli("volume", "rm", "shop_journal", "--machine", home)
+    bed.cli("restart", "shop-db", "--wait", "60s")
+    assert "shop_journal has no backup of its current data" in bed.text("backup", "test", "shop", status=1)

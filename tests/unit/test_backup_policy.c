@@ -259,6 +259,13 @@ static void leader_change(void) {
     m.policy.pass = (struct backup_pass){0};
 }
 
+/* Returns 0 if the manifest does not name the volume. */
+static uint64_t instant_of(const Conclave__Backup__Manifest *manifest, const char *volume) {
+    for (size_t i = 0; i < manifest->n_volumes; i++)
+        if (!strcmp(manifest->volumes[i]->point->volume, volume)) return manifest->volumes[i]->point->wall_ms;
+    return 0;
+}
+
 static void invariants_check(void) {
     unsigned writers[2] = {0};
     for (const struct worker *w = m.workers; w < m.workers + WORKERS_MAX; w++)
@@ -329,9 +336,8 @@ static void machine_lose(const struct agent *agent) {
     APPLY(agent_unreachable, .agent = agent->number, .since = agent->since);
 }
 
-static int set_up(void **unused) {
+static int model_open(uint32_t db_copies, const char *web) {
     static struct rig rig;
-    (void)unused;
     m = (struct model){.last_id = 1,
                        .slowness_s = 1,
                        .policy = {.propose = propose,
@@ -344,8 +350,8 @@ static int set_up(void **unused) {
     for (uint32_t n = 1; n <= AGENTS; n++)
         (void)RIG_DO(&rig, agent_inventory, .agent = n, .registered = state_agent(rig.w.state, n)->registered,
                      .capabilities = CAPABILITY_KEEPS_VOLUMES);
-    assert_int_equal(rig_put(&rig, "db", 2, "{'command':'run','volumes':['data:/data']}"), OUTCOME_OK);
-    assert_int_equal(rig_put(&rig, "web", 1, "{'command':'run','volumes':['files:/files']}"), OUTCOME_OK);
+    assert_int_equal(rig_put(&rig, "db", db_copies, "{'command':'run','volumes':['data:/data']}"), OUTCOME_OK);
+    assert_int_equal(rig_put(&rig, "web", 1, web), OUTCOME_OK);
     rig_run(&rig, 2000);
     world_open(&m.w);
     state_load(&m.w, state_save(rig.w.state));
@@ -363,6 +369,16 @@ static int set_up(void **unused) {
     assert_null(volume_protection(m.w.state, data()));
     target_set(false);
     return 0;
+}
+
+static int set_up(void **unused) {
+    (void)unused;
+    return model_open(2, "{'command':'run','volumes':['files:/files']}");
+}
+
+static int set_up_group(void **unused) {
+    (void)unused;
+    return model_open(1, "{'command':'run','volumes':['files:/files','journal:/journal']}");
 }
 
 static int tear_down(void **unused) {
@@ -506,6 +522,42 @@ static void machine_forget(const struct agent *agent) {
     APPLY(agent_forget, .agent_id = agent->id);
 }
 
+static void masters_restore(void) {
+    state_load(&m.w, state_save(m.w.state));
+    state_begin_incarnation(m.w.state, 7, m.w.index);
+    leader_change();
+}
+
+static void restored_masters_prune_only_after_the_original_must_have_stopped(void **unused) {
+    (void)unused;
+    runs_succeed(1);
+    masters_restore();
+    m.now_ms += DAY_MS;
+    agents_report();
+    pass_seconds(90);
+    assert_true(backups_are_reconciled(m.w.state));
+    assert_int_equal(
+        DO(backup_begin, .lease = 1, .work = BACKUP_WORK(MAINTAIN), .role = ROLE, .has_agent = true, .agent = 1),
+        OUTCOME_NO_CHANGE);
+    assert_int_equal(state_backup_repository(m.w.state, ROLE)->checks, 0);
+    m.now_ms += BACKUP_TAKEOVER_MS;
+    pass_seconds(90);
+    assert_int_equal(state_backup_repository(m.w.state, ROLE)->checks, 1);
+}
+
+static void restored_masters_without_an_original_agent_wait_for_the_user(void **unused) {
+    (void)unused;
+    masters_restore();
+    for (uint32_t number = 1; number <= AGENTS; number++)
+        machine_forget(state_agent(m.w.state, number));
+    const struct agent *spare = state_agent(m.w.state, world_agent(&m.w, 9));
+    APPLY(agent_inventory, .agent = spare->number, .registered = spare->registered,
+          .capabilities = CAPABILITY_KEEPS_VOLUMES);
+    assert_true(agent_keeps_volumes(spare));
+    pass_seconds(60);
+    assert_true(target()->restore_pending);
+}
+
 static enum outcome_code recover(const struct volume *lost, const struct agent *home) {
     uint64_t number = lost->number, point = volume_backup(m.w.state, lost)->id;
     return DO(volume_recover, .job = ++m.last_id, .agent = home->number, .volumes = &number, .n_volumes = 1,
@@ -567,7 +619,7 @@ static uint64_t seed_count(uint64_t usual) {
 static void faults_harm_no_backup_and_the_next_run_succeeds(void **unused) {
     uint64_t pruned = 0;
     for (uint64_t seed = 1; seed <= seed_count(20); seed++) {
-        (void)set_up(unused);
+        (void)(seed % 2 ? set_up : set_up_group)(unused);
         m.w.checked = false;
         rng_seed(&m.rng, seed);
         for (unsigned round = 0; round < 150; round++) {
@@ -584,6 +636,45 @@ static void faults_harm_no_backup_and_the_next_run_succeeds(void **unused) {
         (void)tear_down(unused);
     }
     assert_true(pruned > 0);
+}
+
+/* Checks what a manifest would name at every second. */
+static void pass_seconds_with_one_instant(unsigned seconds) {
+    while (seconds-- > 0) {
+        pass_seconds(1);
+        const Conclave__Backup__Manifest *next = manifest_copy();
+        assert_int_equal(instant_of(next, "files"), instant_of(next, "journal"));
+    }
+}
+
+static void a_manifest_never_mixes_two_instants_of_a_group(void **unused) {
+    (void)unused;
+    runs_succeed(1);
+    for (unsigned round = 0; round < 100; round++) {
+        m.failure = rng_below(&m.rng, 4) ? 0 : BACKUP_WORK_FAILURE(FULL);
+        m.slowness_s = 3;
+        if (rng_below(&m.rng, 3) == 0) APPLY(backup_run, );
+        pass_seconds_with_one_instant(1 + (unsigned)rng_below(&m.rng, 8));
+    }
+    m.failure = 0;
+    const uint64_t begun_ms = wall_ms();
+    runs_succeed(1);
+    assert_true(instant_of(latest(), "files") > begun_ms && instant_of(latest(), "journal") > begun_ms);
+}
+
+static void a_group_is_completed_although_the_schedule_is_faster_than_its_uploads(void **unused) {
+    static uint8_t bytes[32];
+    (void)unused;
+    runs_succeed(1);
+    const uint64_t begun_ms = wall_ms();
+    APPLY(backup_target_set, .url = target()->url, .key_id = {16, bytes}, .sealed = {sizeof bytes, bytes},
+          .schedule = (char *)"* * * * *");
+    for (uint64_t lease = 0; wall_ms() < begun_ms + 600000; pass_seconds_with_one_instant(1)) {
+        const struct backup_repository *r = state_backup_repository(m.w.state, ROLE);
+        if (r->lease && r->lease != lease) worker_find(r->lease)->seconds_left = 70;
+        lease = r->lease;
+    }
+    assert_true(instant_of(manifest_copy(), "files") > begun_ms);
 }
 
 static uint32_t below(void *rng, uint32_t n) {
@@ -627,6 +718,11 @@ int main(void) {
         TEST(restored_masters_wait_and_then_learn_the_later_backups),
         TEST(rolled_back_masters_do_not_prune_what_they_have_forgotten),
         TEST(a_superseded_cluster_stops_writing),
+        cmocka_unit_test_setup_teardown(a_manifest_never_mixes_two_instants_of_a_group, set_up_group, tear_down),
+        cmocka_unit_test_setup_teardown(a_group_is_completed_although_the_schedule_is_faster_than_its_uploads,
+                                        set_up_group, tear_down),
+        TEST(restored_masters_prune_only_after_the_original_must_have_stopped),
+        TEST(restored_masters_without_an_original_agent_wait_for_the_user),
         TEST(a_replicated_volume_is_recovered_only_without_any_replica),
         cmocka_unit_test(faults_harm_no_backup_and_the_next_run_succeeds),
         cmocka_unit_test(random_commands_keep_the_invariants_across_snapshots),

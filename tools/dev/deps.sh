@@ -49,9 +49,12 @@ packages_of() {
     mpi) echo mpich libmpich-dev ;;
     submitters) echo python3-pytest python3-venv iproute2 util-linux ;;
     shop) echo python3-pytest curl ;;
+    site_recovery) packages_of integration ;;
     shop_data) echo python3-pytest python3-yaml ;;
     https_site | wagtail_site) echo python3-pytest openssl pebble buildah ;;
     failover) echo python3-pytest keepalived socat curl jq ;;
+    drills) packages_of failover ;;
+    kernel_module) echo make flex bison bc xz-utils ;;
     traefik) echo python3-pytest openssl ;;
     tunnel) echo python3-pytest iperf3 wireguard-go wireguard-tools ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;

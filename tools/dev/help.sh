@@ -46,7 +46,7 @@ Setup and packaging:
                                 --cache DIRECTORY               cache downloads and compiler output
 
 Fault injection and fuzzing:
-  ./dev sim [ARG...]          run the simulator: --seeds A..B or --seed N, --voters V, --mode a..m|all, --mutant M or
+  ./dev sim [ARG...]          run the simulator: --seeds A..B or --seed N, --voters V, --mode a..o|all, --mutant M or
                               --mutants; gate runs 20,000 seeds, and gate --off tests Raft without the guard
   ./dev jepsen [ARG...]       inject faults into real processes and check the resulting history: run,
                               campaign NAME, check RUN or mutants (see jepsen/README.md for the options)
@@ -55,6 +55,7 @@ Fault injection and fuzzing:
   ./dev campaign product      run random commands of several users under faults (seeded and resumable; see --help)
   ./dev campaign restore-points
                               interrupt a snapshot, a restore and a removal at every step (resumable; see --help)
+  ./dev campaign backups      interrupt a backup, a prune and a restore at every step (resumable; see --help)
   ./dev campaign snapshots    check snapshots of databases under writes, on ext4 and XFS (resumable; see --help)
   ./dev campaign convert      convert clusters created by release 5b80e55 and compare every record
   ./dev fuzz [SECONDS]        build the fuzz targets and run each for SECONDS (default: 60)
@@ -66,12 +67,14 @@ Fault injection and fuzzing:
   ./dev kernels NAME          test replicated volumes under User-Mode Linux (CONCLAVE_KERNEL: 6.1 or 6.12)
                                 life, sides       volume lifecycle, and replica management on the agent
                                 failover          time power cuts of a stack with x-failover
+                                drill             a machine drill of the database's host
                                 give              handing a replicated volume to another role
                                 disks             restored, hung and corrupted disks
                                 rollback          masters that restart from earlier disks
                                 flushes           fsync after a reconnect and a resize on Linux 6.12
                                 reshape           growth without the secondary, its move, and a slow conversion
                                 undo              snapshots, restores and the trash, with failovers
+                                backup            restoring a replicated volume from an off-site backup
                                 stuck_io          alarm and failover for I/O that is stuck in DRBD
                                 losses            10 losses of the secondary under load, on both kernels
                                 upgrade           upgrade from and downgrade to 0.3.0
@@ -82,12 +85,14 @@ Fault injection and fuzzing:
 Applications and compatibility:
   ./dev containers NAME       run a container test
                                 crash_matrix      kill the agent and its helpers at every crash point (resumable)
+                                drills            compare drill reports with outside clients (resumable; see --help)
                                 figures           measure container start time and the impact of hostile tasks
                                 first_pull        compare a pull with Podman, and measure adding one layer
                                 applications      update and stop nginx, PostgreSQL, Redis and Celery under load
                                 real_names        test Docker-style DNS names with nginx and etcd
                                 shop [PART...]    run examples/shop on three hosts with faults (see --help)
                                 shop_data         undo a migration and a removal of examples/shop
+                                site_recovery     lose three hosts, and restore them from s3 or sftp
                                 failover          cut power to a site behind a floating IP address (see --help)
                                 tenant_nginx      run nginx as a user who is restricted to images
                                 wagtail_site      build Wagtail, serve it over HTTPS and deploy an update
@@ -107,6 +112,7 @@ Applications and compatibility:
 Benchmarks:
   ./dev bench NAME [--json]   run a benchmark, such as commit, failover, snapshot, catchup, soak, page, volume or logs
   ./dev bench pause           measure how long a volume snapshot pauses its writers
+  ./dev bench backup          compare backups and a cluster restore with plain restic
   ./dev bench nomad           compare startup time, memory usage and failover with Nomad
   ./dev bench swarm           compare startup time, memory usage, updates and power cuts with Docker Swarm
   ./dev bench headline        measure the five results in the README (about eight minutes)

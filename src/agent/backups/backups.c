@@ -51,7 +51,7 @@ static int orders_take(struct agent_backups *b, const Conclave__BackupLink__Orde
     for (size_t i = 0; i < orders->n_orders; i++) {
         const Conclave__BackupLink__Order *order = orders->orders[i];
         if (job_find(b, order->id)) continue;
-        struct backup_job *job = backup_job_new(&b->host, order, orders->fence->incarnation, report_send, b);
+        struct backup_job *job = backup_job_new(&b->host, order, report_send, b);
         if (!job) return err_set(err, ERR_NOMEM, "cannot allocate memory for a backup request");
         b->jobs[b->count++] = job;
         b->report_due_ms = 0;

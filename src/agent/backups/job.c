@@ -161,6 +161,7 @@ static int result_copy(struct backup_job *job, const Conclave__Backup__Result *r
     status->bytes = job->snapshot.point ? job->snapshot.point->metadata->bytes : result->bytes;
     status->has_added_bytes = result->has_added_bytes;
     status->added_bytes = result->added_bytes;
+    status->has_repaired = status->repaired = result->repaired;
     status->absent = arena_alloc(&job->arena, absent * sizeof *status->absent);
     for (size_t i = 0; status->absent && i < absent; i++)
         status->absent[i] = text_copy(job, result->absent[i]);
@@ -215,6 +216,10 @@ static void upload_describe(struct backup_job *job, const char *directory, char 
     job->request.operation = OPERATION(UPLOAD);
     job->request.names = names;
     job->request.n_names = count;
+    job->request.has_verify = job->request.verify = job->order->verify;
+    job->request.has_read_back = job->request.read_back = job->order->read_back;
+    job->request.keep = job->order->keep;
+    job->request.n_keep = job->order->n_keep;
     job->tags[0] = job->tag;
     job->request.tags = job->tags;
     job->request.n_tags = ARRAY_SIZE(job->tags);
@@ -357,7 +362,7 @@ Conclave__BackupLink__Status *backup_job_status(struct backup_job *job) {
 }
 
 struct backup_job *backup_job_new(const struct backup_host *host, const Conclave__BackupLink__Order *order,
-                                  uint32_t incarnation, void (*on_ended)(void *ctx), void *ctx) {
+                                  void (*on_ended)(void *ctx), void *ctx) {
     struct backup_job *job = malloc(sizeof *job);
     if (!job) return NULL;
     *job = (struct backup_job){.host = host,
@@ -379,7 +384,7 @@ struct backup_job *backup_job_new(const struct backup_host *host, const Conclave
     job->request.repository = job->order->repository;
     job->request.has_unlock = job->request.has_incarnation = true;
     job->request.unlock = order->unlock;
-    job->request.incarnation = incarnation;
+    job->request.incarnation = order->incarnation;
     return job;
 }
 

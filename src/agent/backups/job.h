@@ -21,7 +21,7 @@ struct backup_host { /* All pointers are borrowed until the loop has drained. */
 /* Copies the order, and starts nothing yet. `on_ended` may run from inside the next two functions.
  * Returns NULL without memory. */
 struct backup_job *backup_job_new(const struct backup_host *host, const Conclave__BackupLink__Order *order,
-                                  uint32_t incarnation, void (*on_ended)(void *ctx), void *ctx);
+                                  void (*on_ended)(void *ctx), void *ctx);
 /* Starts the job, or continues it if what it waits for is now available. */
 void backup_job_run(struct backup_job *job);
 /* Lets the job write to its repository until this time, by clock_boot_ms(). */

@@ -47,16 +47,19 @@ unsigned replicas_unsupported_drbd(void) {
 void capability_probe(struct replicas *r) {
     static const struct worker_job load = {.action = ACT_NOTHING};
     uint64_t now = clock_mono_ms();
-    if (!r->announced || r->options.shares_kernel || now < r->probe_ms) return;
+    if (!r->announced || now < r->probe_ms) return;
     r->probe_ms = now + PROBE_MS;
+    /* Every agent reports its free space, because the leader also needs it to place recovered volumes. */
+    const struct store *store = r->options.store;
+    uint64_t room = room_rounded(kernel_room(store->work_fd, store->reclaimable_bytes));
+    r->changed |= room != r->room;
+    r->room = room;
+    if (r->options.shares_kernel) return;
     bool equipped = geteuid() == 0 && r->options.advertised && has_tools();
     const char *status = equipped ? kernel_status() : "";
     if (!status) return;
     bool capable = drbd_status_is_known(status);
-    const struct store *store = r->options.store;
-    uint64_t room = capable ? room_rounded(kernel_room(store->work_fd, store->reclaimable_bytes)) : 0;
-    r->changed |= capable != r->capable || room != r->room;
-    r->room = room;
+    r->changed |= capable != r->capable;
     r->capable = capable;
     if (capable || !equipped || r->loader || now < r->load_ms) return;
     r->load_ms = now + LOAD_MS;

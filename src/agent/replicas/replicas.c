@@ -221,7 +221,7 @@ void replicas_describe(const struct replicas *r, struct replicas_list *room, Con
                          : r->capable             ? CONCLAVE__LINK__CAPABILITY__REPLICATES
                                                   : 0;
     list->has_capabilities = 1;
-    list->has_room = r->capable;
+    list->has_room = true;
     list->room = r->room;
     list->replicas = room->reports;
     for (size_t i = 0; i < r->n; i++)

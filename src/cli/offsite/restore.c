@@ -26,6 +26,7 @@ struct recovery {
     struct service_client client;
     bool missing, yes, dry_run;
     uint64_t wait_ms;
+    uint64_t begun_ms; /* every connected agent must have responded since then */
     Plan *plan;
     struct arena plan_arena;
     struct bits attempted; /* volume numbers, so that a failed restore is not repeated */
@@ -38,7 +39,8 @@ struct recovery {
 static int plan_read(struct recovery *r) {
     arena_done(&r->plan_arena);
     arena_init(&r->plan_arena, CLIENT_ANSWER_MAX);
-    return service_get_in(&r->client, API(get_recovery_plan, &r->plan), &r->plan_arena);
+    const uint64_t heard_ms = clock_mono_ms() - r->begun_ms + 1;
+    return service_get_in(&r->client, API(get_recovery_plan, &r->plan, .heard_ms = heard_ms), &r->plan_arena);
 }
 
 /* Reads the plan while the condition holds, for at most `wait_ms`. */
@@ -63,6 +65,12 @@ static bool is_provisional(const Plan *plan) {
 static bool is_restoring_images(const Plan *plan) {
     for (size_t i = 0; i < plan->n_images; i++)
         if (plan->images[i]->has_backup && !plan->images[i]->error) return true;
+    return false;
+}
+
+static bool is_migrating(const Plan *plan) {
+    for (size_t i = 0; i < plan->n_migrations; i++)
+        if (!plan->migrations[i]->failed) return true;
     return false;
 }
 
@@ -139,6 +147,9 @@ static int job_start(struct recovery *r, const LostVolume *volume) {
     for (size_t i = 0; i < started->n_volumes; i++)
         (void)bits_add(&r->attempted, started->volumes[i]);
     job_track(r, started->job);
+    if (volume->persistent)
+        stack_report("note: to use %s, its framework must create a volume with the same ID and role on the new machine",
+                     volume->name);
     return 0;
 }
 
@@ -206,6 +217,17 @@ static int remainder_report(struct service_client *c, const Plan *plan) {
     return err_set(&c->err, ERR_IO, "the recovery is incomplete; resolve the problems above, and run it again");
 }
 
+static int migrations_await(struct recovery *r) {
+    int rc = plan_await(r, is_migrating, "migrations to run again", r->wait_ms ? r->wait_ms : SERVICES_MS);
+    if (rc || r->plan->n_migrations == 0) return rc;
+    for (size_t i = 0; i < r->plan->n_migrations; i++) {
+        const char *name = r->plan->migrations[i]->name;
+        stack_report("migration %s has not succeeded on the restored data; see conclave why %s", name, name);
+    }
+    return err_set(&r->client.err, ERR_IO,
+                   "the data was restored, but services that depend on these migrations cannot start");
+}
+
 static int recover(struct recovery *r) {
     struct service_client *c = &r->client;
     int rc = plan_confirm(r);
@@ -214,6 +236,7 @@ static int recover(struct recovery *r) {
     if (rc == 0) rc = plan_await(r, is_restoring_images, "the images", r->wait_ms ? r->wait_ms : IMAGES_MS);
     if (rc == 0) rc = backups_resume(r);
     if (rc == 0) rc = remainder_report(c, r->plan);
+    if (rc == 0) rc = migrations_await(r);
     for (size_t i = 0; rc == 0 && i < r->finished_count; i++)
         rc = restored_users_await(c, r->finished[i], r->wait_ms ? r->wait_ms : SERVICES_MS);
     return rc;
@@ -224,7 +247,8 @@ static int run(struct recovery *r) {
     if (!r->missing)
         return err_set(&c->err, ERR_INVALID,
                        "--missing is required; to restore a single volume, use conclave volume restore");
-    int rc = plan_await(r, is_provisional, "agents to reconnect", SETTLE_MS);
+    r->begun_ms = clock_mono_ms();
+    int rc = plan_await(r, is_provisional, "the agents to respond", SETTLE_MS);
     if (rc) return rc;
     plan_print(c, r->plan);
     if (!r->dry_run) rc = recover(r);

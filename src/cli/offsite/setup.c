@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave backup setup, key and disable.
  *
- * The client generates the recovery key. A resent request then has the same key, and no stored response contains it. */
+ * The masters generate the recovery key. The client asks for it separately, so that no stored response contains it. */
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
@@ -27,7 +27,7 @@ struct setup {
     struct target_input input;
     const char *schedule;
     uint64_t last, daily, weekly, monthly;
-    bool append_only, prune, no_run;
+    bool append_only, prune, no_run, yes, take_over;
 
     Conclave__BackupApi__Setup body;
     Conclave__Backup__Retention retention;
@@ -67,6 +67,8 @@ static int request_prepare(struct setup *s, const char *url) {
     s->body.schedule = s->schedule ? schedule_expand(&c->arena, s->schedule) : NULL;
     s->body.has_append_only = s->append_only || s->prune;
     s->body.append_only = s->append_only;
+    s->body.has_delete_expired = s->body.delete_expired = s->yes;
+    s->body.has_take_over = s->body.take_over = s->take_over;
     if (!url) return 0;
     int rc = backup_url_parse(url, &s->url, &c->err);
     if (rc) return rc;
@@ -75,12 +77,19 @@ static int request_prepare(struct setup *s, const char *url) {
 }
 
 static int key_choose(struct setup *s, bool cluster_has_key) {
-    struct err *err = &s->client.err;
     bool is_given = recovery_key_is_given(&s->input);
-    if (cluster_has_key && !is_given) return 0;
+    s->key_is_new = !is_given && !cluster_has_key;
+    if (!is_given) return 0;
     s->body.key = s->key;
-    s->key_is_new = !is_given;
-    return is_given ? recovery_key_read(&s->input, s->key, err) : backup_key_generate(s->key, err);
+    return recovery_key_read(&s->input, s->key, &s->client.err);
+}
+
+static int new_key_fetch(struct setup *s) {
+    const Conclave__BackupApi__Key *revealed = NULL;
+    if (service_post(&s->client, API(reveal_recovery_key, &revealed), NULL))
+        return err_wrap(&s->client.err,
+                        "the target is set, but its recovery key was not received (run conclave backup key)");
+    return backup_key_parse(revealed->key, s->key, &s->client.err);
 }
 
 static int target_set(struct setup *s, SetupResult **ret) {
@@ -89,10 +98,25 @@ static int target_set(struct setup *s, SetupResult **ret) {
     for (bool is_first = true; clock_mono_ms() - begun_ms < CHECK_MAX_MS; is_first = false) {
         int rc = service_post(c, API_BODY(set_backup_target, &s->body, ret), &c->sent);
         if (rc || strcmp((*ret)->state, "checking") != 0) return rc;
-        if (is_first) stack_report("checking the target from the leader and from every agent");
+        if (is_first) stack_report("checking the target from every master and agent");
         interrupt_sleep_ms(POLL_MS);
     }
     return err_set(&c->err, ERR_TIMEOUT, "the check has timed out, and no setting was changed; see conclave status");
+}
+
+static int deletion_confirm(struct setup *s, SetupResult **result) {
+    struct service_client *c = &s->client;
+    char time[32];
+    options_announce_cluster();
+    stack_report("these settings permanently delete %" PRIu64
+                 " of the backups at the target; the oldest is from %.19sZ",
+                 (*result)->expiring_backups, wall_text((*result)->oldest_expiring_wall_ms, time));
+    if (!isatty(STDIN_FILENO))
+        return err_set(&c->err, ERR_INVALID,
+                       "no setting was changed; pass --yes to confirm, or raise the --keep flags");
+    if (!confirm("Delete these backups?")) return err_set(&c->err, ERR_IO, "canceled; no setting was changed");
+    s->body.has_delete_expired = s->body.delete_expired = true;
+    return target_set(s, result);
 }
 
 static void hosts_report(const SetupResult *result) {
@@ -109,13 +133,18 @@ static int failure_report(struct setup *s, const SetupResult *result) {
         return err_set(&c->err, ERR_IO,
                        "no setting was changed, because the target was created with another recovery key; pass that "
                        "key with --key-file, or choose an empty location");
+    if (!s->body.url && result->n_hosts && result->hosts[0]->failure == CONCLAVE__BACKUP__FAILURE__CREDENTIALS)
+        return err_set(&c->err, ERR_IO,
+                       "no setting was changed, because the stored credentials were rejected; to replace them, repeat "
+                       "the command with the URL");
     return err_set(&c->err, ERR_IO, "no setting was changed, because the leader cannot use the target");
 }
 
 static void success_report(struct setup *s, SetupResult *result, const char *url) {
     struct service_client *c = &s->client;
-    service_say(c, "backups go to %s; the leader and %" PRIu64 " of %" PRIu64 " agents can use it", url,
-                result->agents_passed, result->agents);
+    service_say(c,
+                "backups go to %s; %" PRIu64 " of %" PRIu64 " masters and %" PRIu64 " of %" PRIu64 " agents can use it",
+                url, result->followers_passed + 1, result->followers + 1, result->agents_passed, result->agents);
     if (s->key_is_new) result->key = s->key;
     if (c->o.output != OUTPUT_TABLE)
         print_row(&result->base);
@@ -124,6 +153,8 @@ static void success_report(struct setup *s, SetupResult *result, const char *url
     if (s->key_is_new)
         service_say(
             c, "Store the key, the URL and the storage credentials outside the cluster. A restore needs all three.");
+    else if (s->body.url && !s->body.key)
+        service_say(c, "The recovery key is unchanged. If you have not stored it, run conclave backup key.");
     (void)fflush(stdout);
 }
 
@@ -146,10 +177,13 @@ static int setup_run(struct setup *s) {
         return err_set(&c->err, ERR_INVALID, "specify the URL of the target, such as s3:HOST/BUCKET");
     rc = key_choose(s, before->enabled);
     if (rc == 0) rc = target_set(s, &result);
+    if (rc == 0 && !strcmp(result->state, "unconfirmed")) rc = deletion_confirm(s, &result);
     if (rc) return rc;
     hosts_report(result);
     if (strcmp(result->state, "done") != 0) return failure_report(s, result);
     c->sent = true;
+    rc = s->key_is_new ? new_key_fetch(s) : 0;
+    if (rc) return rc;
 
     const char *previous = before->target ? before->target->url : "";
     const char *url = s->body.url ? s->body.url : previous;
@@ -157,19 +191,22 @@ static int setup_run(struct setup *s) {
     success_report(s, result, url);
     if (is_new && *previous)
         stack_report("note: the backups at %s remain, but are no longer listed or pruned", previous);
-    if (is_new || result->created) rc = first_backup_start(s);
-    if (rc || result->agents_passed == result->agents) return rc;
-    stack_report(
-        "the data on the other agents cannot be backed up; fix them, and check again with conclave backup setup");
+    bool was_interrupted =
+        s->body.url && before->target && !before->target->run && !before->backed_up_volumes && !before->suspended;
+    if (is_new || result->created || was_interrupted) rc = first_backup_start(s);
+    if (rc || (result->agents_passed == result->agents && result->followers_passed == result->followers)) return rc;
+    if (result->followers_passed < result->followers)
+        stack_report("backups will fail while one of the other masters leads");
+    if (result->agents_passed < result->agents) stack_report("the data on the other agents cannot be backed up");
+    stack_report("fix these hosts, and check again with conclave backup setup");
     return EXIT_DEGRADED;
 }
 
 CLI_COMMAND("backup", "setup", backup_setup_main, "[URL]",
             .help = "back up the whole cluster to S3, SFTP, a REST server or a directory",
-            .about =
-                "S3 credentials are read from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and those of a REST\n"
-                "server from RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD. To replace them, repeat the command\n"
-                "with the URL. Omitted settings keep their values. Exits with 2 if an agent cannot use the target.",
+            .about = "S3 credentials are read from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and those of a REST\n"
+                     "server from RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD. To replace them, repeat the command\n"
+                     "with the URL. Omitted settings keep their values. Exits with 2 if a host cannot use the target.",
             .like = "backup-init backup-enable",
             .examples = "conclave backup setup s3:s3.example.com/backups/production\n"
                         "conclave backup setup --schedule '0 */6 * * *' --keep-monthly 12\n");
@@ -190,6 +227,8 @@ int backup_setup_main(int argc, char **argv) {
          "number of monthly backups to keep (default: 6)"},
         {"append-only", FLAG_BOOL, &s.append_only, .help = "never delete backups, for a target that forbids deletion"},
         {"prune", FLAG_BOOL, &s.prune, .help = "undo --append-only, and delete expired backups again"},
+        {"yes,y", FLAG_BOOL, &s.yes, .help = "do not ask before a lower retention deletes backups"},
+        {"take-over", FLAG_BOOL, &s.take_over, .help = "take the target back from a cluster that was restored from it"},
         {"no-run", FLAG_BOOL, &s.no_run, .help = "leave the first backup of the volumes to the schedule"},
         {0}};
     int rest, code;
@@ -200,8 +239,9 @@ int backup_setup_main(int argc, char **argv) {
     return service_client_end(c, rc);
 }
 
-CLI_COMMAND("backup", "key", backup_key_main, .help = "print the recovery key",
-            .about = "The key decrypts all backups, including the cluster's CA and secrets.");
+CLI_COMMAND(
+    "backup", "key", backup_key_main, .help = "print the recovery key",
+    .about = "The key decrypts all backups, including the cluster's CA and secrets. The audit log records each use.");
 int backup_key_main(int argc, char **argv) {
     static struct service_client c;
     const Conclave__BackupApi__Key *revealed = NULL;

@@ -7,6 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#define LINE_BYTES 256
+#define UTF8_BOM   "\xef\xbb\xbf"
+
 static const char *key_variable(void) {
     const char *value = getenv(RECOVERY_KEY_VARIABLE);
     return value && *value ? value : NULL;
@@ -16,14 +19,24 @@ bool recovery_key_is_given(const struct target_input *input) {
     return input->key_file || key_variable();
 }
 
+/* Editors add byte order marks and blank lines, which the user cannot see. Returns NULL at the end of the file. */
+static char *first_line_read(FILE *stream, char line[LINE_BYTES]) {
+    while (fgets(line, LINE_BYTES, stream)) {
+        char *text = strncmp(line, UTF8_BOM, strlen(UTF8_BOM)) ? line : line + strlen(UTF8_BOM);
+        if (text[strspn(text, " \t\r\n")]) return text;
+    }
+    return NULL;
+}
+
 static int stream_read(FILE *stream, char ret[BACKUP_KEY_BYTES], struct err *err) {
-    char line[256];
-    char *text = isatty(fileno(stream)) ? getpass("Recovery key: ") : fgets(line, sizeof line, stream);
+    char line[LINE_BYTES];
+    char *text = isatty(fileno(stream)) ? getpass("Recovery key: ") : first_line_read(stream, line);
     if (!text)
         return err_set(err, ERR_INVALID,
                        "no recovery key provided: pass a file that contains it with --key-file, or set %s",
                        RECOVERY_KEY_VARIABLE);
-    int rc = backup_key_parse(text, ret, err);
+    const char *label = strchr(text, ':'); /* as conclave backup setup prints it */
+    int rc = backup_key_parse(label ? label + 1 : text, ret, err);
     explicit_bzero(text, strlen(text));
     return rc;
 }

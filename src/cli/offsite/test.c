@@ -6,17 +6,20 @@
 #include "base/clock.h"
 #include "base/rng.h"
 #include "cli/image/words.h"
+#include "cli/offsite/status_client.h"
 #include "cli/offsite/test_stack.h"
 #include "cli/service/logs.h"
 #include "cli/service/points/client.h"
 #include "cli/service/stack_client.h"
 #include "cli/service/stack_roles.h"
 #include "cli/term/interrupt.h"
-#include "cli/volume/remove.h"
+#include "wire/backup_test.h"
 
 #define POLL_MS         200
 #define STABLE_MS       3000 /* a service without a health check is ready before it has opened its data */
 #define WAIT_DEFAULT_MS 300000
+#define LEASE_MS        60000 /* If the command is killed, the leader removes the stack after this time. */
+#define RENEW_MS        10000
 #define CLEANUP_MS      60000
 
 struct test {
@@ -24,8 +27,11 @@ struct test {
     uint64_t wait_ms;
     const char *role;
     struct test_stack stack;
+    const BackupStatus *status;
     const PointRow **backups; /* one for each volume name */
     size_t backup_count;
+    uint64_t renewed_ms;
+    const char *job; /* the restore that may still be running, or NULL */
 };
 
 static void *array_new(struct test *t, size_t count, size_t size) {
@@ -60,6 +66,20 @@ static int services_read(struct test *t) {
     return 0;
 }
 
+/* A backup of an earlier volume with the same name says nothing about the current data. Returns 1 if the volume is
+ * meant to have no backup. */
+static int coverage_check(struct test *t, const VolumeRow *volume) {
+    for (size_t i = 0; i < t->status->n_volumes; i++) {
+        const Conclave__BackupApi__Volume *row = t->status->volumes[i];
+        if (row->point || strcmp(row->name, volume->name) != 0 || strcmp(row->role, t->role) != 0) continue;
+        if (!strcmp(row->state, "unprotected")) return 1;
+        return err_set(&t->client.err, ERR_NOT_FOUND,
+                       "volume %.100s has no backup of its current data: run conclave backup run, and test again",
+                       volume->name);
+    }
+    return 0;
+}
+
 /* A damaged backup is not skipped, because the test must report it. */
 static int backup_add(struct test *t, const VolumeRow *volume) {
     struct service_client *c = &t->client;
@@ -67,11 +87,13 @@ static int backup_add(struct test *t, const VolumeRow *volume) {
     const PointRow *backup = NULL;
     for (size_t i = 0; i < t->backup_count; i++)
         if (!strcmp(t->backups[i]->volume, volume->name)) return 0;
+    const int unprotected = coverage_check(t, volume);
+    if (unprotected < 0) return unprotected;
     int rc = points_get(c, &(struct volume_query){.name = volume->name, .role = t->role}, &c->arena, &list);
     if (rc) return rc;
     for (size_t i = 0; i < list->n_points && !backup; i++)
         if (!strcmp(list->points[i]->kind, "backup")) backup = list->points[i];
-    if (!backup) {
+    if (!backup || unprotected) {
         stack_report("warning: %s has no backup, so it is not tested; see conclave backup status", volume->name);
         return 0;
     }
@@ -85,6 +107,9 @@ static int backups_find(struct test *t) {
     struct service_client *c = &t->client;
     VolumeList *list = NULL;
     int rc = volumes_get(c, &(struct volume_query){.role = t->role, .source = t->stack.original}, &c->arena, &list);
+    if (rc == 0)
+        rc = backups_error_explain(
+            c, service_get(c, API(get_backup_status, &t->status, .role = t->role, .limit = UINT32_MAX)));
     if (rc) return rc;
     t->backups = array_new(t, list->n_volumes, sizeof(const PointRow *));
     for (size_t i = 0; rc == 0 && i < list->n_volumes; i++)
@@ -96,17 +121,20 @@ static int backups_find(struct test *t) {
 
 /* ---- the test ---- */
 
-/* Keeps the temporary volumes out of the backups, or removes that setting again. */
-static int protection_set(struct test *t, bool is_disabled) {
+/* Keeps the temporary volumes out of the backups, and tells the leader when to remove the stack. */
+static int lease_set(struct test *t, uint64_t lease_ms) {
     Conclave__PointApi__Protections body = CONCLAVE__POINT_API__PROTECTIONS__INIT;
     Conclave__PointApi__Protection *settings = array_new(t, t->backup_count + 1, sizeof *settings);
     body.protections = array_new(t, t->backup_count + 1, sizeof(Conclave__PointApi__Protection *));
     for (size_t i = 0; i <= t->backup_count; i++) {
         conclave__point_api__protection__init(&settings[i]);
         settings[i].volume = i < t->backup_count ? test_stack_volume(&t->stack, t->backups[i]->volume) : (char *)"";
-        settings[i].has_enabled = is_disabled;
+        settings[i].has_enabled = true;
         body.protections[body.n_protections++] = &settings[i];
     }
+    settings[t->backup_count].has_lease_ms = true;
+    settings[t->backup_count].lease_ms = lease_ms;
+    t->renewed_ms = clock_mono_ms();
     return service_post(&t->client,
                         API_BODY(set_volume_protections, &body, NULL, .role = t->role, .source = t->stack.name), NULL);
 }
@@ -123,7 +151,9 @@ static int volumes_restore(struct test *t) {
         char age[32];
         body.name = test_stack_volume(&t->stack, backup->volume);
         int rc = service_post(c, API_BODY(restore_volume, &body, &started, .point = backup->id), NULL);
+        if (rc == 0) t->job = started->job;
         if (rc == 0) rc = volume_job_await(c, started->job, 0, &job);
+        if (job) t->job = NULL;
         if (rc == 0) rc = volume_find(c, &(struct volume_query){.name = body.name, .role = t->role}, &volume);
         if (rc < 0 && job && job->reason) (void)err_set(&c->err, rc, "%s", job->reason);
         if (rc) return rc > 0 ? rc : err_wrap(&c->err, "cannot restore %.60s", backup->volume);
@@ -178,6 +208,7 @@ static int services_await(struct test *t) {
     for (uint64_t healthy_ms = begun_ms; clock_mono_ms() - healthy_ms < STABLE_MS;) {
         interrupt_sleep_ms(POLL_MS);
         if (interrupted()) return EXIT_INTERRUPTED;
+        if (clock_mono_ms() >= t->renewed_ms + RENEW_MS) (void)lease_set(t, LEASE_MS); /* A failure is retried. */
         int pending = services_poll(t, clock_mono_ms() - begun_ms >= t->wait_ms);
         if (pending < 0) return pending;
         if (pending) healthy_ms = clock_mono_ms();
@@ -193,48 +224,33 @@ static int services_await(struct test *t) {
 
 /* ---- cleanup ---- */
 
-static int services_remove(struct test *t) {
+/* The leader removes the lease after everything else. */
+static int removal_await(struct test *t) {
     struct service_client *c = &t->client;
-    for (size_t i = 0; i < t->stack.count; i++) {
-        int rc = service_post(c, API(delete_service, NULL, .name = t->stack.services[i].put.name), NULL);
-        if (rc && rc != ERR_NOT_FOUND) return rc;
+    for (uint64_t end_ms = clock_mono_ms() + CLEANUP_MS; clock_mono_ms() < end_ms && !interrupted();) {
+        Conclave__PointApi__Protections *list = NULL;
+        struct arena arena;
+        bool exists = false;
+        interrupt_sleep_ms(POLL_MS);
+        arena_init(&arena, CLIENT_ANSWER_MAX);
+        int rc = service_get_in(c, API(list_volume_protections, &list, .role = t->role), &arena);
+        for (size_t i = 0; rc == 0 && i < list->n_protections; i++)
+            exists |= list->protections[i]->stack && !strcmp(list->protections[i]->stack, t->stack.name);
+        arena_done(&arena);
+        if (!exists) return rc;
     }
-    for (uint64_t end_ms = clock_mono_ms() + CLEANUP_MS; clock_mono_ms() < end_ms; interrupt_sleep_ms(POLL_MS)) {
-        ServiceView *left = NULL;
-        int rc = services_of_source(c, t->stack.name, &left);
-        if (rc) return rc;
-        if (left->n_services) continue;
-        rc = service_post(c, API(purge_stack, NULL, .name = t->stack.name, .role = t->role), NULL);
-        return rc == ERR_NOT_FOUND ? 0 : rc;
-    }
-    return err_set(&c->err, ERR_IO, "its services have not stopped");
+    return err_set(&c->err, ERR_IO, "see conclave ps and conclave volume ls");
 }
 
-static int volume_purge(struct service_client *c, const VolumeRow *volume) {
-    Conclave__PointApi__Cancel cancel = CONCLAVE__POINT_API__CANCEL__INIT;
-    Conclave__Catalog__VolumeChanged *changed = NULL;
-    int rc = 0;
-    cancel.has_force = cancel.force = true;
-    if (volume->restore_job)
-        rc = service_post(c, API_BODY(cancel_volume_job, &cancel, NULL, .job = volume->restore_job), NULL);
-    if (rc == 0)
-        rc = volume_send(c, volume, API_delete_volume, &(struct volume_body){.purge = true}, &changed, &c->sent);
-    if (rc == 0) rc = volume_removal_await(c, volume);
-    if (rc > 0) return err_set(&c->err, ERR_IO, "%.64s has not deleted %.100s yet", volume->machine, volume->name);
-    return rc == ERR_NOT_FOUND ? 0 : rc;
-}
-
-/* Only volumes of this test begin with its random name. */
 static int cleanup(struct test *t) {
     struct service_client *c = &t->client;
-    VolumeList *list = NULL;
-    int rc = services_remove(t);
-    if (rc == 0) rc = volumes_get(c, &(struct volume_query){.role = t->role}, &c->arena, &list);
-    for (size_t i = 0; rc == 0 && i < list->n_volumes; i++)
-        if (!strncmp(list->volumes[i]->name, t->stack.name, strlen(t->stack.name)))
-            rc = volume_purge(c, list->volumes[i]);
-    if (rc == 0) rc = protection_set(t, false);
-    if (rc) stack_report("cannot remove the temporary stack %s and its volumes: %s", t->stack.name, c->err.text);
+    Conclave__PointApi__Cancel cancel = CONCLAVE__POINT_API__CANCEL__INIT;
+    cancel.has_force = cancel.force = true;
+    /* This fails if the restore has just ended. */
+    if (t->job) (void)service_post(c, API_BODY(cancel_volume_job, &cancel, NULL, .job = t->job), NULL);
+    int rc = lease_set(t, 1);
+    if (rc == 0) rc = removal_await(t);
+    if (rc) stack_report("the temporary stack %s will be removed in the background: %s", t->stack.name, c->err.text);
     return rc;
 }
 
@@ -269,7 +285,7 @@ static int run(struct test *t) {
     if (rc) return rc;
     interrupt_catch();
     interrupt_catch_hangup();
-    rc = protection_set(t, true);
+    rc = lease_set(t, LEASE_MS);
     if (rc) return rc;
     stack_report("testing in the temporary stack %s", t->stack.name);
     rc = volumes_restore(t);
@@ -297,8 +313,9 @@ int backup_test_main(int argc, char **argv) {
     int rest, code;
     if (service_client_begin(c, table, argc, argv, &rest, &code)) return code;
     random_bytes(&id, sizeof id);
-    t.stack = (struct test_stack){
-        .original = argv[rest], .name = word_format(&c->arena, "backup-test-%08" PRIx32, id), .arena = &c->arena};
+    t.stack = (struct test_stack){.original = argv[rest],
+                                  .name = word_format(&c->arena, BACKUP_TEST_PREFIX "%08" PRIx32, id),
+                                  .arena = &c->arena};
     int rc = stack_name_check(argv[rest], &c->err);
     return service_client_end(c, rc ? rc : run(&t));
 }

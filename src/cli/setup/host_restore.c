@@ -19,6 +19,7 @@
 #include "cli/backup/snapshot_info.h"
 #include "cli/term/print.h"
 #include "cli/term/when.h"
+#include "net/master_probe.h"
 #include "net/tls_cert.h"
 #include "scheduler/node/backup_secrets.h"
 #include "scheduler/state/backups/restored_state.h"
@@ -60,8 +61,10 @@ int host_restore_check(const struct host_restore *r, struct err *err) {
     if (r->from && !is_backup_id(r->from) && !when_parse(r->from, clock_wall_ms(), &wall_ms))
         return err_set(err, ERR_INVALID, "--from: expected a backup ID, or a time such as 2026-12-18T10:30 or 2d");
     if (r->url) return backup_url_parse(r->url, &url, err);
-    if (r->from || r->rehearsal || r->input.key_file || files->ssh_key || files->known_hosts || files->ca_certificate)
-        return err_set(err, ERR_INVALID, "--from, --rehearsal, --key-file and the storage flags require --restore URL");
+    if (r->from || r->rehearsal || r->force || r->input.key_file || files->ssh_key || files->known_hosts ||
+        files->ca_certificate)
+        return err_set(err, ERR_INVALID,
+                       "--from, --rehearsal, --force, --key-file and the storage flags require --restore URL");
     return 0;
 }
 
@@ -76,14 +79,15 @@ static void download_remove(void) {
     (void)rmdir(DOWNLOAD_DIR);
 }
 
-/* Sets the request's snapshot to the latest backup that was taken at or before the time. */
+/* Sets the request's snapshot to the latest backup that was taken at or before the time. Milliseconds are
+ * ignored, so that the time that is printed for a backup selects that backup. */
 static int backup_select(struct download *d, uint64_t wall_ms, Conclave__Backup__Request *request, struct err *err) {
     char time[32];
     request->operation = CONCLAVE__BACKUP__OPERATION__LIST;
     int rc = backup_execute(request, NULL, &d->arena, &d->result, err);
     if (rc) return rc;
     for (size_t i = 0; i < d->result.n_entries && !request->snapshot; i++)
-        if (d->result.entries[i]->wall_ms <= wall_ms) request->snapshot = d->result.entries[i]->snapshot;
+        if (d->result.entries[i]->wall_ms / 1000 <= wall_ms / 1000) request->snapshot = d->result.entries[i]->snapshot;
     if (request->snapshot) return 0;
     return err_set(err, ERR_NOT_FOUND, "the target has no backup from %.19sZ or earlier: choose a later time",
                    wall_text(wall_ms, time));
@@ -127,6 +131,20 @@ static int backup_open(struct download *d, const struct this_host *h, struct err
                    h->cluster_id, cluster);
 }
 
+/* Two clusters would run every service and job twice, and the restored one would take over the target. */
+static int original_check(const struct state *state, struct err *err) {
+    const struct member_record *member;
+    for (uint32_t i = 0; (member = state_member_nth(state, i)); i++) {
+        struct address address;
+        if (address_parse(member->http, 0, 0, &address, NULL) || !master_probe(NULL, &address)) continue;
+        return err_set(err, ERR_EXISTS,
+                       "the original master at %.64s seems to be running: stop it, or pass --rehearsal to test the "
+                       "backup. If that address now belongs to something else, pass --force",
+                       member->http);
+    }
+    return 0;
+}
+
 /* ---- the new state ---- */
 
 /* The target may have moved, or its credentials may have expired, so the cluster gets those that have just worked. */
@@ -138,6 +156,7 @@ static int target_update(struct download *d, struct err *err) {
     location.url = d->url.text;
     int rc = backup_secrets_seal(key, &d->secrets, &d->arena, &location, err);
     if (rc == 0) state_relocate_backup_target(d->state, &location);
+    if (rc == 0) state_list_cluster_backups(d->state, d->result.entries, d->result.n_entries);
     return rc;
 }
 
@@ -232,6 +251,7 @@ int host_restore_run(const struct host_restore *r, struct this_host *h, struct e
     arena_init(&d.arena, BACKUP_ARENA_BYTES);
     rc = backup_download(r, &d, err);
     if (rc == 0) rc = backup_open(&d, h, err);
+    if (rc == 0 && !r->rehearsal && !r->force) rc = original_check(d.state, err);
     if (rc == 0) rc = host_write(&d, h, r->rehearsal, err);
     download_remove();
     if (d.state) state_free(d.state);

@@ -10,6 +10,7 @@ struct host_restore {
     const char *url;  /* NULL: no restore was requested */
     const char *from; /* a backup ID or a time; NULL: the latest */
     bool rehearsal;
+    bool force; /* restore even if an original master seems to be running */
     struct target_input input;
 };
 

@@ -159,6 +159,7 @@ int init_main(int argc, char **argv) {
         {"from", FLAG_STRING, &restore.from, 1, 64, false, "BACKUP",
          "restore the backup with this ID, or the last one before this time (default: the latest)"},
         REHEARSAL_FLAG(restore.rehearsal),
+        {"force", FLAG_BOOL, &restore.force, .help = "restore even if the address of an original master responds"},
         TARGET_INPUT_FLAGS(restore.input),
         {0}};
     struct err err = {0};

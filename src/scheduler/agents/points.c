@@ -12,6 +12,7 @@
 #include "scheduler/node/backup_secrets.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/planner/point_policy.h"
+#include "scheduler/planner/test_stacks.h"
 #include "wire/protobuf.h"
 
 #define JOBS_PER_TICK 8
@@ -22,6 +23,7 @@ struct agents_points {
     uint64_t last_job;
     struct point_policy policy;
     uint64_t policy_ms;
+    uint64_t test_stacks_ms, last_test_stack;
     uint32_t proposals; /* that have not been applied yet; nothing new is planned before they are */
     bool is_cleared;    /* the term is over, and the last proposal frees this */
 };
@@ -46,6 +48,11 @@ bool link_points_are_pending(const struct agents *a, const struct agent_link *l)
 bool agents_have_reflinks(struct agents *a, const struct agent *agent) {
     const struct agent_link *l = agents_link_of(a, agent->number);
     return l && l->points.report && l->points.report->message->reflinks;
+}
+
+uint64_t agents_free_bytes(const struct agents *a, const struct agent *agent) {
+    const struct agent_link *l = agents_link_here(a, agent->number);
+    return l ? l->replicas.room : 0;
 }
 
 static void inventory_done(void *ctx, int status, const struct outcome *outcome) {
@@ -172,6 +179,10 @@ void agents_points_tick(struct agents *a) {
     }
     if (a->points->proposals) return;
     jobs_run(a);
+    if (a->listening.now_ms >= a->points->test_stacks_ms) {
+        a->points->test_stacks_ms = a->listening.now_ms + POLICY_GAP_MS;
+        test_stacks_expire(&a->points->policy, a->lead->state, clock_wall_ms(), &a->points->last_test_stack);
+    }
     if (a->listening.now_ms < a->points->policy_ms) return;
     if (!point_policy_run(&a->points->policy, a->lead->state, leader_cluster_ms(a->lead), clock_wall_ms()))
         a->points->policy_ms = a->listening.now_ms + POLICY_GAP_MS;

@@ -7,9 +7,12 @@
 #include "base/clock.h"
 #include "scheduler/agents/images.h"
 #include "scheduler/backups/cluster_work.h"
+#include "scheduler/backups/follower_probe.h"
 #include "scheduler/backups/image_restores.h"
 #include "scheduler/backups/role_work.h"
+#include "scheduler/backups/takeover_watch.h"
 #include "scheduler/backups/target_check.h"
+#include "wire/protobuf.h"
 
 #define POLICY_GAP_MS 250 /* between two passes */
 
@@ -19,6 +22,8 @@ struct backups {
     struct cluster_work cluster;
     struct image_restores images;
     struct target_check check;
+    struct follower_probe probe;
+    struct takeover_watch watch;
 };
 
 /* ---- what the policy asks ---- */
@@ -31,6 +36,11 @@ static uint64_t lease_id(void *ctx) {
 static bool is_connected(void *ctx, const struct agent *agent) {
     const struct backup_context *context = ctx;
     return agents_can_back_up(context->parts->agents, agent->number);
+}
+
+static uint64_t silence_ms(void *ctx, const struct agent *agent) {
+    const struct backup_context *context = ctx;
+    return agents_silence_ms(context->parts->agents, agent->number);
 }
 
 static const struct agent *image_holder(void *ctx, const struct image *image, uint32_t attempt) {
@@ -60,8 +70,25 @@ static void on_report(void *ctx, uint32_t agent, const Conclave__BackupLink__Rep
     for (size_t i = 0; i < report->n_orders; i++) {
         role_work_status(&b->context, agent, report->orders[i], report->asked_ms);
         image_restores_status(&b->images, agent, report->orders[i]);
-        target_check_status(&b->check, agent, report->orders[i]);
+        target_check_status(&b->check, agent, 0, report->orders[i]);
     }
+}
+
+bool backups_note_take(struct backups *b, uint64_t master, const uint8_t *data, size_t len) {
+    struct arena arena;
+    if (len == 0 || (data[0] != PROBE_ORDER_MARK && data[0] != PROBE_STATUS_MARK)) return false;
+    arena_init(&arena, BACKUPS_ARENA_MAX);
+    if (data[0] == PROBE_STATUS_MARK) {
+        const Conclave__BackupLink__Status *status =
+            protobuf_load(&conclave__backup_link__status__descriptor, data + 1, len - 1, &arena);
+        if (status) target_check_status(&b->check, 0, master, status);
+    } else if (master == b->context.lead->leader_id) {
+        const Conclave__BackupLink__Order *order =
+            protobuf_load(&conclave__backup_link__order__descriptor, data + 1, len - 1, &arena);
+        if (order) follower_probe_serve(&b->probe, order);
+    }
+    arena_done(&arena);
+    return true;
 }
 
 static void leases_expire(struct backup_context *context) {
@@ -85,6 +112,7 @@ void backups_tick(struct backups *b, uint64_t now_ms) {
     if (!context->proposals) leases_expire(context);
     cluster_work_tick(&b->cluster, now_ms);
     orders_sync(b, now_ms);
+    takeover_watch_tick(&b->watch, now_ms);
     if (context->proposals || now_ms < context->policy_ms) return;
     context->policy.restores_images = b->images.running > 0;
     if (!backup_policy_run(&context->policy, context->lead->state, leader_cluster_ms(context->lead), clock_wall_ms()))
@@ -110,6 +138,7 @@ struct backups *backups_new(struct master_parts *parts) {
     b->context.policy = (struct backup_policy){.propose = backups_propose,
                                                .lease_id = lease_id,
                                                .is_connected = is_connected,
+                                               .silence_ms = silence_ms,
                                                .image_holder = image_holder,
                                                .image_is_lost = image_is_lost,
                                                .ctx = &b->context};
@@ -118,6 +147,8 @@ struct backups *backups_new(struct master_parts *parts) {
     cluster_work_init(&b->cluster, &b->context);
     image_restores_init(&b->images, &b->context);
     target_check_init(&b->check, &b->context);
+    b->watch.context = &b->context;
+    b->probe.context = &b->context;
     agents_on_backup_report(parts->agents, on_report, b);
     return b;
 }
@@ -129,10 +160,12 @@ void backups_term_ended(struct backups *b) {
     cluster_work_clear(&b->cluster);
     image_restores_clear(&b->images);
     target_check_clear(&b->check);
+    takeover_watch_clear(&b->watch);
 }
 
 void backups_free(struct backups *b) {
     if (!b) return;
     backups_term_ended(b);
+    follower_probe_stop(&b->probe);
     free(b);
 }

@@ -104,9 +104,10 @@ static int worker_start(struct cluster_work *work, const struct backup_repositor
     request.work_directory = directory;
     request.cluster = cluster;
     request.has_incarnation = true;
-    request.incarnation = state_incarnation(lead->state);
+    request.incarnation = backups_incarnation(lead->state);
     request.has_unlock = true;
-    request.unlock = r->unlock;
+    /* Until the first manifest of a restored cluster, a lock may belong to the original, which may be pruning. */
+    request.unlock = r->unlock && !state_backup_target(lead->state)->unclaimed;
     if (r->work == BACKUP_WORK(WRITE)) {
         write_request_fill(work, &request);
         options.command = STATE_WORKER_COMMAND;

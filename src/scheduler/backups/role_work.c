@@ -31,9 +31,18 @@ static bool order_fill(void *ctx, struct arena *arena, Order *order) {
     order->repository =
         backup_repository_open(keyring_keys(context->lead->keyring), state_backup_target(state), r->role, arena, NULL);
     if (!order->repository) return false;
+    order->has_incarnation = true;
+    order->incarnation = backups_incarnation(state);
     order->has_unlock = true;
-    order->unlock = r->unlock;
+    order->unlock = r->unlock && !backup_target_is_shared(state_backup_target(state), state_cluster_ms(state));
     if (r->work == BACKUP_WORK(MAINTAIN)) return maintenance_fill(state, r, arena, order);
+    order->has_read_back = order->read_back = r->damaged;
+    order->has_verify = order->verify = r->verifies;
+    if (r->verifies && r->snapshots) {
+        order->keep = backup_keep_list(state, r, arena);
+        order->n_keep = r->snapshots;
+        if (!order->keep) return false;
+    }
     if (r->work == BACKUP_WORK(UPLOAD_VOLUME)) {
         order->kind = ORDER_KIND(UPLOAD_VOLUME);
         order->has_point = true;
@@ -62,21 +71,34 @@ static void lease_send(void *ctx, const struct backup_repository *r, uint64_t as
     agents_send_backup_lease(context->parts->agents, r->agent, lease);
 }
 
-static void result_propose(struct backup_context *context, const struct backup_repository *r,
-                           const Conclave__BackupLink__Status *status) {
-    char *absent[COMMAND_POINTS_MAX];
-    struct backup_end end;
-    Conclave__Log__BackupEnd *c = &end.command;
-    backup_end_make(context->lead->state, r, backups_status_failure(status), status->error, &end);
+static bool is_newly_absent(const struct state *state, const char *snapshot) {
+    const uint64_t id = backup_point_id(snapshot);
+    const struct point *point = state_point(state, id);
+    return id && !(point && point->damaged);
+}
+
+void role_work_end_make(const struct state *state, const struct backup_repository *r,
+                        const Conclave__BackupLink__Status *status, char *absent[COMMAND_POINTS_MAX],
+                        struct backup_end *ret) {
+    Conclave__Log__BackupEnd *c = &ret->command;
+    backup_end_make(state, r, backups_status_failure(status), status->error, ret);
     if (status->snapshot && backup_point_id(status->snapshot)) c->snapshot = status->snapshot;
     c->has_bytes = status->has_bytes;
     c->bytes = status->bytes;
     c->has_added_bytes = status->has_added_bytes;
     c->added_bytes = status->added_bytes;
+    c->has_repaired = c->repaired = status->repaired;
     c->absent = absent;
     /* The newest backups come last, and matter most. */
     for (size_t i = status->n_absent; i-- > 0 && c->n_absent < COMMAND_POINTS_MAX;)
-        if (backup_point_id(status->absent[i])) absent[c->n_absent++] = status->absent[i];
+        if (is_newly_absent(state, status->absent[i])) absent[c->n_absent++] = status->absent[i];
+}
+
+static void result_propose(struct backup_context *context, const struct backup_repository *r,
+                           const Conclave__BackupLink__Status *status) {
+    char *absent[COMMAND_POINTS_MAX];
+    struct backup_end end;
+    role_work_end_make(context->lead->state, r, status, absent, &end);
     backups_release(context, r, &end);
 }
 

@@ -9,7 +9,9 @@
 #include "backup/worker.h"
 #include "base/clock.h"
 #include "base/hex.h"
+#include "scheduler/backups/follower_probe.h"
 #include "scheduler/node/backup_secrets.h"
+#include "scheduler/node/master_info.h"
 #include "wire/utf8.h"
 
 #define CHECK_ARENA_MAX  (128u << 20)
@@ -17,7 +19,8 @@
 #define PROBE_TIMEOUT_MS 60000
 #define ABANDONED_MS     5000   /* without a poll, after which another check may replace this one */
 #define FORGOTTEN_MS     120000 /* likewise, after which it is cancelled */
-#define PROBES_MAX       32     /* at one time */
+#define FOLLOWER_POLL_MS 500
+#define PROBES_MAX       32 /* at one time */
 
 void target_check_init(struct target_check *check, struct backup_context *context) {
     *check = (struct target_check){.context = context};
@@ -42,27 +45,38 @@ static void host_finish(struct backup_host_check *host, uint32_t failure, const 
 
 /* ---- the leader ---- */
 
-static const char *ownership_fault(const struct state *state, const Conclave__Backup__Result *result) {
+const char *target_ownership_fault(const struct state *state, const Conclave__Backup__Result *result) {
     char cluster[33];
     hex16_text(state_cluster_id(state), cluster);
     for (size_t i = 0; i < result->n_entries; i++) {
         if (strcmp(result->entries[i]->cluster, cluster) != 0)
             return "the target has the backups of another cluster: choose another URL, or restore that cluster with "
                    "conclave init --restore";
-        if (result->entries[i]->incarnation > state_incarnation(state))
-            return "a cluster that was restored from these backups has taken over the target: choose another URL";
     }
     return NULL;
+}
+
+static bool entries_keep(struct target_check *check, const Conclave__Backup__Result *result) {
+    Conclave__Backup__Entry *entries = arena_alloc(&check->arena, (result->n_entries + 1) * sizeof *entries);
+    if (!entries) return false;
+    for (size_t i = 0; i < result->n_entries; i++)
+        entries[i] = (Conclave__Backup__Entry){.incarnation = result->entries[i]->incarnation,
+                                               .wall_ms = result->entries[i]->wall_ms};
+    check->result.entries = entries;
+    check->result.entry_count = result->n_entries;
+    return true;
 }
 
 static void on_initialized(void *ctx, const Conclave__Backup__Result *result) {
     struct target_check *check = ctx;
     const struct state *state = check->context->lead->state;
-    const char *fault = ownership_fault(state, result);
+    const char *fault = target_ownership_fault(state, result);
     struct backup_host_check *leader = &check->result.hosts[0];
     check->worker = NULL;
     if (result->has_failure)
         host_finish(leader, result->failure, result->error, result->restic_version);
+    else if (!entries_keep(check, result))
+        host_finish(leader, BACKUP_WORK_FAILURE(OTHER), "out of memory", NULL);
     else
         host_finish(leader, fault ? BACKUP_WORK_FAILURE(SUPERSEDED) : 0, fault, result->restic_version);
     /* An earlier attempt of this setup may have created the repository. */
@@ -70,9 +84,22 @@ static void on_initialized(void *ctx, const Conclave__Backup__Result *result) {
     if (leader->failure) check->result.host_count = 1;
 }
 
+static void followers_add(const struct leader *lead, struct backup_check *result) {
+    struct replica_status status;
+    replica_status(lead->replica, &status);
+    for (unsigned i = 0; i < status.peer_count; i++) {
+        if (status.peers[i].id == status.node_id) continue;
+        struct backup_host_check *host = &result->hosts[result->host_count++];
+        host->follower = status.peers[i].id;
+        (void)address_split(status.peers[i].address, host->host);
+        host->skipped = !status.peers[i].connected;
+        if (host->skipped) host_finish(host, 0, "the master is not connected", NULL);
+    }
+}
+
 static bool hosts_list(struct target_check *check) {
     const struct leader *lead = check->context->lead;
-    size_t count = 1;
+    size_t count = 1 + REPLICA_MEMBERS_MAX;
     for (const struct agent *a = NULL; (a = state_agent_next(lead->state, a ? a->number : 0));)
         count += !agent_given_up(a);
     struct backup_host_check *host = arena_alloc(&check->arena, count * sizeof *host);
@@ -80,11 +107,12 @@ static bool hosts_list(struct target_check *check) {
     if (!host || !check->probed_ms) return false;
     memset(host, 0, count * sizeof *host);
     memset(check->probed_ms, 0, count * sizeof *check->probed_ms);
-    check->result = (struct backup_check){.hosts = host, .host_count = count};
+    check->result = (struct backup_check){.hosts = host, .host_count = 1};
     (void)snprintf(host->host, sizeof host->host, "%s", lead->config->hostname);
+    followers_add(lead, &check->result);
     for (const struct agent *a = NULL; (a = state_agent_next(lead->state, a ? a->number : 0));) {
         if (agent_given_up(a)) continue;
-        host++;
+        host = &check->result.hosts[check->result.host_count++];
         host->agent = a->number;
         (void)snprintf(host->host, sizeof host->host, "%s", a->hostname);
     }
@@ -136,7 +164,7 @@ int target_check_poll(struct target_check *check, uint64_t id, const char *url,
     return 0;
 }
 
-/* ---- agents ---- */
+/* ---- followers and agents ---- */
 
 static bool probe_fill(void *ctx, struct arena *arena, Conclave__BackupLink__Order *order) {
     const struct target_check *check = ctx;
@@ -146,36 +174,49 @@ static bool probe_fill(void *ctx, struct arena *arena, Conclave__BackupLink__Ord
     return true;
 }
 
+static void followers_ask(struct target_check *check, uint64_t now_ms) {
+    Conclave__BackupLink__Order order = CONCLAVE__BACKUP_LINK__ORDER__INIT;
+    if (now_ms < check->followers_due_ms) return;
+    check->followers_due_ms = now_ms + FOLLOWER_POLL_MS;
+    order.id = check->id;
+    (void)probe_fill(check, NULL, &order);
+    for (size_t i = 1; i < check->result.host_count && check->result.hosts[i].follower; i++)
+        if (!check->result.hosts[i].done)
+            probe_note_send(check->context->lead, check->result.hosts[i].follower, PROBE_ORDER_MARK, &order.base);
+}
+
 void target_check_assign(struct target_check *check, uint64_t now_ms, struct assignments *ret) {
     struct agents *agents = check->context->parts->agents;
     unsigned running = 0;
     if (check->id && now_ms >= check->polled_ms + FORGOTTEN_MS) target_check_clear(check);
     if (!check->id || check->worker || check->result.done) return;
+    followers_ask(check, now_ms);
     for (size_t i = 1; i < check->result.host_count && running < PROBES_MAX; i++) {
         struct backup_host_check *host = &check->result.hosts[i];
         if (host->done) continue;
         if (!check->probed_ms[i]) check->probed_ms[i] = now_ms;
-        if (!agents_can_back_up(agents, host->agent)) {
+        if (host->agent && !agents_can_back_up(agents, host->agent)) {
             host->skipped = true;
             host_finish(host, 0,
                         agents_here(agents, host->agent) ? "the agent does not support backups: upgrade it"
                                                          : "the agent is not connected",
                         NULL);
         } else if (now_ms >= check->probed_ms[i] + PROBE_TIMEOUT_MS) {
-            host_finish(host, BACKUP_WORK_FAILURE(OTHER), "the agent did not report a result: check its log", NULL);
+            host_finish(host, BACKUP_WORK_FAILURE(OTHER), "it did not report a result: check its log", NULL);
         } else {
-            assignments_add(ret, (struct assignment){host->agent, check->id, probe_fill, check});
+            if (host->agent) assignments_add(ret, (struct assignment){host->agent, check->id, probe_fill, check});
             running++;
         }
     }
     check->result.done = running == 0;
 }
 
-void target_check_status(struct target_check *check, uint32_t agent, const Conclave__BackupLink__Status *status) {
+void target_check_status(struct target_check *check, uint32_t agent, uint64_t follower,
+                         const Conclave__BackupLink__Status *status) {
     if (!check->id || status->id != check->id || status->state == ORDER_STATE(RUNNING)) return;
     for (size_t i = 1; i < check->result.host_count; i++) {
         struct backup_host_check *host = &check->result.hosts[i];
-        if (host->agent == agent && !host->done)
+        if (host->agent == agent && host->follower == follower && !host->done)
             host_finish(host, backups_status_failure(status), status->error, status->restic_version);
     }
 }

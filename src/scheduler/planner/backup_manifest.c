@@ -77,7 +77,7 @@ Conclave__Backup__Manifest *backup_manifest_make(const struct state *state, uint
     m->images = arena_alloc(arena, PUSHED_IMAGES_MAX * sizeof(void *));
     if (!m->cluster || !m->volumes || !m->images) return NULL;
     hex16_text(state_cluster_id(state), m->cluster);
-    m->incarnation = state_incarnation(state);
+    m->incarnation = backups_incarnation(state);
     m->index = state_applied_index(state);
     m->wall_ms = wall_ms;
     for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));) {

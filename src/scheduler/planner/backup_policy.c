@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "scheduler/state/command.h"
 #include "wire/utf8.h"
 
@@ -59,12 +60,33 @@ static void begin_propose(const struct scan *s, Conclave__Log__BackupBegin begin
 
 /* ---- the scan ---- */
 
+static bool candidates_conflict(const struct backup_candidate *a, const struct backup_candidate *b) {
+    return a->agent == b->agent || a->role_hash == b->role_hash;
+}
+
+/* A pass takes longer as the cluster grows, so each one fills all free places for writers. */
+static void candidate_insert(struct backup_pass *pass, const struct backup_candidate *candidate) {
+    const uint32_t capacity = BACKUP_WRITERS_MAX - pass->writer_count;
+    struct backup_candidate list[BACKUP_WRITERS_MAX + 1];
+    uint32_t at = 0, count = 0;
+    for (; at < pass->next_count && pass->next[at].rank <= candidate->rank; at++) {
+        if (candidates_conflict(&pass->next[at], candidate)) return;
+        list[count++] = pass->next[at];
+    }
+    list[count++] = *candidate;
+    for (; at < pass->next_count; at++)
+        if (!candidates_conflict(&pass->next[at], candidate)) list[count++] = pass->next[at];
+    pass->next_count = count < capacity ? count : capacity;
+    memcpy(pass->next, list, pass->next_count * sizeof *list);
+}
+
 static void upload_consider(const struct scan *s, const char *role, struct backup_candidate candidate) {
     const struct backup_repository *r = state_backup_repository(s->state, role);
     if (backup_limit_fault(s->state, role)) return;
     s->pass->has_uploads = true;
     if ((r && r->lease) || !is_idle(s, candidate.agent)) return;
-    if (!s->pass->next.work || candidate.rank < s->pass->next.rank) s->pass->next = candidate;
+    candidate.role_hash = hash64_of(role, strlen(role));
+    candidate_insert(s->pass, &candidate);
 }
 
 static void failure_count(struct backup_pass *pass, const char *noun, const char *name, const char *error) {
@@ -83,11 +105,22 @@ static uint64_t upload_rank(uint64_t order, uint64_t retry_ms) {
     return retry_ms ? UINT64_MAX / 2 + retry_ms : order;
 }
 
+/* The log marks an agent as unreachable only after the agent timeout, which is too long for a waiting user. */
+static bool is_absent(const struct scan *s, const struct agent *agent) {
+    if (!agent || !s->policy->silence_ms || is_connected(s, agent)) return false;
+    return s->policy->silence_ms(s->policy->ctx, agent) >= BACKUP_ABSENCE_MS;
+}
+
 static void volume_scan(const struct scan *s, const struct volume *v) {
     char error[BACKUP_ERROR_MAX + 1];
     if (s->target->restore_pending) s->pass->has_lost_volume |= volume_is_lost(s, v);
     if ((!s->pass->run && !v->upload_point) || !volume_is_backed_up(s->state, v)) return;
     enum backup_progress progress = volume_backup_progress(s->state, v, error);
+    if (progress == BACKUP_RUN_PENDING && is_absent(s, volume_agent(s->state, v))) {
+        progress = BACKUP_RUN_FAILED;
+        (void)snprintf(error, sizeof error, "machine %.64s is not responding: start its agent, and try again",
+                       v->machine);
+    }
     s->pass->pending += progress == BACKUP_RUN_PENDING;
     if (progress == BACKUP_RUN_FAILED) failure_count(s->pass, "volume", v->name, error);
 
@@ -98,7 +131,7 @@ static void volume_scan(const struct scan *s, const struct volume *v) {
     const struct point *last = volume_backup(s->state, v);
     upload_consider(s, v->role,
                     (struct backup_candidate){BACKUP_WORK(UPLOAD_VOLUME), agent->number, v->number,
-                                              upload_rank(last ? last->upload : 0, v->backup_retry_ms)});
+                                              .rank = upload_rank(last ? last->upload : 0, v->backup_retry_ms)});
 }
 
 static void image_scan(const struct scan *s, const struct image *image) {
@@ -118,7 +151,7 @@ static void image_scan(const struct scan *s, const struct image *image) {
     if (!holder || (was_tried && s->cluster_ms < image->backup_retry_ms)) return;
     upload_consider(s, image->role,
                     (struct backup_candidate){BACKUP_WORK(UPLOAD_IMAGE), holder->number, image->number,
-                                              upload_rank(0, image->backup_retry_ms)});
+                                              .rank = upload_rank(0, image->backup_retry_ms)});
 }
 
 static void pass_start(const struct scan *s) {
@@ -151,8 +184,7 @@ static bool pass_step(const struct scan *s) {
 
 /* ---- the repositories of roles ---- */
 
-static void upload_propose(const struct scan *s) {
-    const struct backup_candidate *next = &s->pass->next;
+static void upload_propose(const struct scan *s, const struct backup_candidate *next) {
     Conclave__Log__BackupBegin begin = {.work = next->work, .agent = next->agent, .subject = next->subject};
     if (next->work == BACKUP_WORK(UPLOAD_VOLUME)) {
         const struct volume *volume = state_volume(s->state, next->subject);
@@ -161,7 +193,7 @@ static void upload_propose(const struct scan *s) {
         const struct image *image = state_image(s->state, next->subject);
         begin.role = image ? image->role : NULL;
     }
-    if (begin.role) begin_propose(s, begin);
+    if (begin.role && !s->policy->defers_uploads) begin_propose(s, begin);
 }
 
 /* Maintenance is daily. After a run it is due at once, so that a user can free space or confirm a repair. */
@@ -183,6 +215,7 @@ static const struct agent *maintainer_choose(const struct scan *s, const struct 
 /* Returns whether maintenance is waiting for a RETAIN. */
 static bool maintenance_propose(const struct scan *s) {
     if (s->pass->run || s->policy->restores_images || !backup_target_is_claimed(s->target)) return false;
+    if (backup_target_is_shared(s->target, s->cluster_ms)) return false;
     for (const struct backup_repository *r = NULL; (r = backup_repository_after(s->state, r));) {
         if (!maintenance_is_due(s, r) || backups_are_in_use(s->state, r->role)) continue;
         const struct agent *agent = maintainer_choose(s, r);
@@ -203,7 +236,7 @@ static bool maintenance_propose(const struct scan *s) {
 static bool write_is_due(const struct scan *s) {
     const struct backup_target *t = s->target;
     if (s->cluster_ms < s->cluster->retry_ms) return false;
-    if (t->unclaimed || s->wall_ms >= cluster_backup_due_ms(t)) return true;
+    if (t->unclaimed || s->wall_ms >= cluster_backup_due_ms(t, s->wall_ms)) return true;
     if (s->pass->run) return false;
     if (s->cluster->failures || has_elapsed(t->written_wall_ms, CLUSTER_BACKUP_INTERVAL_MS, s->wall_ms)) return true;
     return t->uploads > t->published && !s->pass->has_uploads &&
@@ -226,14 +259,15 @@ static void cluster_work_propose(const struct scan *s, bool wants_retain) {
     begin_propose(s, begin);
 }
 
-/* If only the masters were lost, there is nothing to restore once every agent has returned. */
+/* If only the masters were lost, there is nothing to restore once every agent has returned. Without any of the
+ * original agents, the original cluster may still be running, so only a user may take over its target. */
 static bool restore_is_complete(const struct scan *s) {
     bool has_agents = false;
     if (s->pass->has_lost_volume || backups_are_in_use(s->state, NULL) || state_is_rehearsal(s->state)) return false;
     for (const struct agent *a = NULL; (a = state_agent_next(s->state, a ? a->number : 0));) {
         if (agent_given_up(a)) continue;
         if (!agent_keeps_volumes(a)) return false;
-        has_agents = true;
+        has_agents |= a->number <= s->target->last_old_agent;
     }
     return has_agents;
 }
@@ -246,10 +280,16 @@ static void pass_finish(const struct scan *s) {
         return;
     }
     if (backups_suspension(s->state)) return;
-    if (s->pass->next.work && !s->target->unclaimed)
-        upload_propose(s);
-    else
+    if (s->policy->suspects_takeover) {
+        if (!s->cluster->lease) cluster_work_propose(s, true);
+        return;
+    }
+    if (s->pass->next_count && !s->target->unclaimed) {
+        for (uint32_t i = 0; i < s->pass->next_count; i++)
+            upload_propose(s, &s->pass->next[i]);
+    } else {
         wants_retain = maintenance_propose(s);
+    }
     if (!s->cluster->lease) cluster_work_propose(s, wants_retain);
 }
 

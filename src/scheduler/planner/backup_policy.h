@@ -7,7 +7,8 @@
 
 #include "scheduler/state/backups/backup_status.h"
 
-#define BACKUP_WRITERS_MAX       16 /* agents that hold a lease at one time */
+#define BACKUP_WRITERS_MAX       16    /* agents that hold a lease at one time */
+#define BACKUP_ABSENCE_MS        10000 /* how long a run waits for a silent agent, which may only be restarting */
 #define BACKUP_CHECK_INTERVAL_MS UINT64_C(86400000)
 #define BACKUP_CHECK_PARTS       30 /* each check reads one part of the data */
 
@@ -24,20 +25,26 @@ struct backup_pass { /* what one scan of all volumes and images has found */
     bool has_uploads;     /* some are waiting or running */
     bool has_lost_volume; /* a volume with a backup has no data on a live machine */
     struct backup_candidate {
-        uint32_t work, agent;   /* 0: there is none */
+        uint32_t work, agent;
         uint64_t subject, rank; /* the lowest rank goes first */
-    } next;
+        uint64_t role_hash;
+    } next[BACKUP_WRITERS_MAX]; /* uploads that can run together, by rank */
+    uint32_t next_count;
 };
 
 struct backup_policy {
     void (*propose)(void *ctx, const struct command *command);
     uint64_t (*lease_id)(void *ctx); /* returns a random ID that is not 0 */
     bool (*is_connected)(void *ctx, const struct agent *agent);
+    /* Optional. Returns for how long an active agent that is not connected has been silent. */
+    uint64_t (*silence_ms)(void *ctx, const struct agent *agent);
     /* Returns a connected agent that stores the image, or NULL. Each attempt should get another one. */
     const struct agent *(*image_holder)(void *ctx, const struct image *image, uint32_t attempt);
     bool (*image_is_lost)(void *ctx, const struct image *image);
     void *ctx;
     bool restores_images;    /* the caller sets this to postpone pruning */
+    bool defers_uploads;     /* the caller has not read the manifests recently */
+    bool suspects_takeover;  /* it has found one of another cluster, which a RETAIN then confirms */
     struct backup_pass pass; /* zeros at the start of a term */
 };
 

@@ -7,10 +7,23 @@
 #include "scheduler/state/drain.h"
 #include "scheduler/state/points/point_origin.h"
 
-#define FULL_PENALTY (AGENT_VOLUMES_MAX + 1) /* a full machine is chosen only if no other one fits */
+#define GROUP_PASSES 8 /* over all services, which bounds the time on the state thread */
+
+struct cost {               /* the most important member first */
+    uint64_t lacking_bytes; /* not a reason to reject a machine, because it may be able to delete restore points */
+    bool is_full;           /* a writer fits only after other tasks have ended */
+    uint32_t volumes;
+};
+
+static bool group_has(const struct recovery_placement *p, const struct volume *volume) {
+    for (size_t i = 0; volume && i < p->command.n_volumes; i++)
+        if (p->volumes[i] == volume->number) return true;
+    return false;
+}
 
 static bool group_add(const struct state *state, const struct volume *volume, struct recovery_placement *p,
                       struct data_obstacle *obstacle) {
+    if (!volume || group_has(p, volume)) return false;
     const struct point *backup = lost_volume_backup(state, NULL, volume, obstacle);
     if (!backup || p->command.n_volumes == VOLUME_JOB_ITEMS_MAX) return false;
     p->volumes[p->command.n_volumes++] = volume->number;
@@ -18,16 +31,41 @@ static bool group_add(const struct state *state, const struct volume *volume, st
     return true;
 }
 
+/* A service needs all of its volumes on one machine, including those that it only reads. */
+static void mounts_add(const struct state *state, const struct volume *first, const struct service *service,
+                       struct recovery_placement *p) {
+    const struct policy *policy = &state_version(state, service->version)->policy;
+    struct data_obstacle ignored = {0};
+    bool uses_group = false;
+    if (policy->mount_count < 2 || strcmp(service_role(state, service), first->role) != 0) return;
+    for (uint32_t i = 0; i < policy->mount_count && !uses_group; i++)
+        uses_group = group_has(p, state_volume_at(state, first->role, policy->mounts[i].name, first->home));
+    for (uint32_t i = 0; uses_group && i < policy->mount_count; i++)
+        (void)group_add(state, state_volume_at(state, first->role, policy->mounts[i].name, first->home), p, &ignored);
+}
+
+static void stack_add(const struct state *state, size_t index, struct recovery_placement *p) {
+    const struct volume *member = state_volume(state, p->volumes[index]);
+    const char *stack = volume_stack_name(member);
+    struct data_obstacle ignored = {0};
+    if (!*stack || (index && !strcmp(stack, volume_stack_name(state_volume(state, p->volumes[index - 1]))))) return;
+    for (const struct volume *v = NULL; (v = neighbour_after(member->neighbours, v));)
+        if (!strcmp(v->role, member->role) && !strcmp(volume_stack_name(v), stack))
+            (void)group_add(state, v, p, &ignored);
+}
+
 static void group_complete(const struct state *state, const struct volume *first, struct recovery_placement *p) {
-    const char *stack = volume_stack_name(first);
     const struct volume *companions[VOLUMES_MOVING_MAX];
     struct data_obstacle ignored = {0};
+    size_t done = 0;
     for (uint32_t i = 0, count = volume_companions(state, first, companions); i < count; i++)
-        if (companions[i] != first && (!*stack || strcmp(volume_stack_name(companions[i]), stack) != 0))
-            (void)group_add(state, companions[i], p, &ignored);
-    for (const struct volume *v = NULL; *stack && (v = neighbour_after(first->neighbours, v));)
-        if (v != first && !strcmp(v->role, first->role) && !strcmp(volume_stack_name(v), stack))
-            (void)group_add(state, v, p, &ignored);
+        (void)group_add(state, companions[i], p, &ignored);
+    for (unsigned pass = 0; pass < GROUP_PASSES && done < p->command.n_volumes; pass++) {
+        for (; done < p->command.n_volumes; done++)
+            stack_add(state, done, p);
+        for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
+            mounts_add(state, first, s, p);
+    }
 }
 
 static bool misfit_report(const struct service *service, const struct agent *agent, struct placement why,
@@ -59,19 +97,41 @@ static bool writers_fit(const struct state *state, const struct volume *volume, 
     return true;
 }
 
+/* A replicated volume is restored as a directory, and then copied into its device. */
+static uint64_t bytes_needed(const struct state *state, uint64_t point) {
+    const struct point *backup = state_point(state, point);
+    return backup ? backup->bytes + backup->replicated_bytes : 0;
+}
+
+/* Restores that are in progress on the machine may not have taken their space yet. */
+static uint64_t bytes_lacking(const struct state *state, const struct loss_preview *agents, const struct agent *agent,
+                              const struct recovery_placement *p) {
+    const struct volume_list *own = state_volumes_of(state, agent);
+    const uint64_t available = agents->free_bytes ? agents->free_bytes(agents->ctx, agent) : UINT64_MAX;
+    uint64_t needed = p->bytes;
+    for (const struct volume *v = NULL; (v = neighbour_after(own, v));)
+        if (v->restore_job) needed += bytes_needed(state, v->restored_from);
+    return needed > available ? needed - available : 0;
+}
+
+static bool is_cheaper(struct cost a, struct cost b) {
+    if (a.lacking_bytes != b.lacking_bytes) return a.lacking_bytes < b.lacking_bytes;
+    if (a.is_full != b.is_full) return b.is_full;
+    return a.volumes < b.volumes;
+}
+
 /* Chooses the agent if it fits and has a lower cost than *best_cost, which spreads the volumes over the machines. */
-static void candidate_try(const struct state *state, const struct agent *agent, uint32_t *best_cost,
-                          struct recovery_placement *p) {
+static void candidate_try(const struct state *state, const struct loss_preview *agents, const struct agent *agent,
+                          struct cost *best_cost, struct recovery_placement *p) {
     const struct volume_list *own = state_volumes_of(state, agent);
     Conclave__Log__VolumeRecover command = p->command;
-    uint32_t cost = own ? own->count : 0;
+    struct cost cost = {.volumes = own ? own->count : 0};
     struct data_plan plan;
-    bool is_full = false;
-    for (size_t i = 0; i < command.n_volumes && cost < *best_cost; i++) {
-        if (!writers_fit(state, state_volume(state, p->volumes[i]), agent, &is_full, &p->obstacle)) return;
-        if (is_full && cost < FULL_PENALTY) cost += FULL_PENALTY;
-    }
-    if (cost >= *best_cost) return;
+    if (!is_cheaper(cost, *best_cost)) return;
+    cost.lacking_bytes = bytes_lacking(state, agents, agent, p);
+    for (size_t i = 0; i < command.n_volumes && is_cheaper(cost, *best_cost); i++)
+        if (!writers_fit(state, state_volume(state, p->volumes[i]), agent, &cost.is_full, &p->obstacle)) return;
+    if (!is_cheaper(cost, *best_cost)) return;
     command.agent = agent->number;
     if (!data_plan_of_recovery(state, &command, &plan)) {
         p->obstacle = plan.obstacle;
@@ -83,16 +143,18 @@ static void candidate_try(const struct state *state, const struct agent *agent, 
 
 bool recovery_place(const struct state *state, const struct loss_preview *agents, const struct volume *lost,
                     struct recovery_placement *ret) {
-    uint32_t best_cost = UINT32_MAX;
+    struct cost best_cost = {UINT64_MAX, true, UINT32_MAX};
     *ret = (struct recovery_placement){.command = CONCLAVE__LOG__VOLUME_RECOVER__INIT};
     ret->command.volumes = ret->volumes;
     ret->command.points = ret->points;
     if (!group_add(state, lost, ret, &ret->obstacle) || !volume_job_limit_check(state, lost->role, &ret->obstacle))
         return false;
     group_complete(state, lost, ret);
+    for (size_t i = 0; i < ret->command.n_points; i++)
+        ret->bytes += bytes_needed(state, ret->points[i]);
     for (const struct agent *agent = NULL; (agent = state_agent_next(state, agent ? agent->number : 0));)
         if (agents->is_connected(agents->ctx, agent) && !agent_drains(agent) && !agent->ephemeral)
-            candidate_try(state, agent, &best_cost, ret);
+            candidate_try(state, agents, agent, &best_cost, ret);
     if (ret->command.agent) return true;
     return data_obstacle_set(&ret->obstacle, "blocked", "no machine can store the volume: join or undrain an agent");
 }

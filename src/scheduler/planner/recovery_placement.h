@@ -8,6 +8,7 @@
 struct recovery_placement {
     Conclave__Log__VolumeRecover command; /* without a job ID; it points into the two arrays */
     uint64_t volumes[VOLUME_JOB_ITEMS_MAX], points[VOLUME_JOB_ITEMS_MAX];
+    uint64_t bytes; /* the disk space that they need */
     struct data_obstacle obstacle;
 };
 

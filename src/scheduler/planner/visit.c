@@ -9,6 +9,7 @@
 #include "scheduler/planner/push_wait.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/points/migrations.h"
 #include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/services/locks.h"
 #include "scheduler/state/services/order.h"
@@ -146,6 +147,7 @@ static enum step machine_await(struct visit *v, const struct slot *slot, const s
 static enum step launch_plan(struct visit *v, const struct slot *slot) {
     const struct planner_now *now = &v->planner->now;
     if (now->agents_return || want_awaits_digest(v->planner, v->note, slot)) return STEP_none;
+    if (slot_awaited_migration(v->state, slot)) return STEP_none;
     if (!want_has(v->planner, v->note, slot->number) && cold_start_holds(v->planner, v->note, slot)) return STEP_none;
     if (state_version(v->state, slot->version)->policy.counts && !v->note->counted) return STEP_none;
     if (!policy_has_home(&state_version(v->state, slot->version)->policy)) return machine_await(v, slot, NULL);
@@ -358,11 +360,21 @@ static uint64_t job_plan(struct visit *v) {
     if (!schedule->cron || job->stopped) return UINT64_MAX;
     uint64_t next_ms = p->now.mono_ms + (job->next_due > p->now.wall_s ? WALL_LOOK_MS : POLL_MS);
     if (job->next_due == p->now.wall_s + 1) next_ms = p->now.mono_ms + LAST_SECOND_MS;
-    if (!p->now.clock_agreed || (job->next_due > p->now.wall_s && p->now.mono_ms < v->note->zone_ms)) return next_ms;
+    bool rewinds = state_config(v->state)->level >= JOB_REWIND_LEVEL && job_needs_rewind(job, p->now.wall_s);
+    bool is_idle = !rewinds && job->next_due > p->now.wall_s && p->now.mono_ms < v->note->zone_ms;
+    if (!p->now.clock_agreed || is_idle) return next_ms;
     p->work -= WORK_COMMAND;
     v->note->zone_ms = p->now.mono_ms + ZONE_LOOK_MS;
     if (cron_read(schedule->cron, &cron, NULL) || !p->view.zone(p->view.ctx, schedule->zone, &zone))
         return p->now.mono_ms + RETRY_MS;
+    if (rewinds) {
+        (void)planner_propose(p, v->note,
+                              COMMAND(job_rewind, .name = job->name, .revision = job->revision,
+                                      .if_due_after = job->due_after, .due_after = p->now.wall_s,
+                                      .next_due = cron_next(&cron, zone, p->now.wall_s)),
+                              (struct planner_ticket){0});
+        return next_ms;
+    }
     if (!job_clock(job, &cron, zone, p->now.wall_s, &due)) return next_ms;
     p->work -= WORK_DUE * (int64_t)due.command.missed;
     if (!due.command.label || !slot_growth_refusal(v->state))

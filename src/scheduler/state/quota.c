@@ -174,7 +174,8 @@ const struct role *quota_replicated_full(const struct state *state, const char *
 }
 
 void quota_replicated_note(struct state *state, const struct volume *volume, int by) {
-    struct role *r = volume->size && state->quota_roles ? nearest_find(state, volume->role) : NULL;
+    struct role *r =
+        volume->size && !volume->recovered && state->quota_roles ? nearest_find(state, volume->role) : NULL;
     for (; r; r = role_get(state, r->above)) {
         if (!r->quota) continue;
         r->quota->replicated_bytes += by > 0 ? volume_size_wanted(volume) : -volume_size_wanted(volume);
@@ -187,7 +188,7 @@ void quota_volumes_recount(struct state *state) {
     for (const struct role *r = NULL; (r = state_role_next(state, r ? r->number : 0));)
         if (r->quota) r->quota->replicated_bytes = r->quota->volumes = 0;
     for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));) {
-        quota_volume_note(state, v->role, 1);
+        if (!v->recovered) quota_volume_note(state, v->role, 1);
         quota_replicated_note(state, v, 1);
     }
 }
@@ -256,6 +257,7 @@ const char *quota_sums_fault(const struct state *state, const struct role *role)
         !amounts_are(&role->quota->limit, role->limit))
         return "its quota is not that of its record";
     for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));) {
+        if (v->recovered) continue;
         volumes += role_within(v->role, role->name);
         bytes += role_within(v->role, role->name) ? volume_size_wanted(v) : 0;
     }

@@ -71,7 +71,9 @@ int point_find(struct service_client *c, const struct volume_query *q, const cha
         *ret = point;
     }
     if (rc || *ret) return rc;
-    return err_set(&c->err, ERR_NOT_FOUND, "volume %.60s has no restore point '%.20s'; see conclave volume history",
+    return err_set(&c->err, ERR_NOT_FOUND,
+                   "volume %.60s has no restore point '%.20s'; see conclave volume history (the IDs in conclave backup "
+                   "ls are those of whole clusters)",
                    q->name, id);
 }
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Serves conclave backup restore --missing, and records the results of conclave backup test. */
+#include "base/clock.h"
 #include "conclave/recovery_api.pb-c.h"
 #include "scheduler/agents/images.h"
 #include "scheduler/api/changes/proposal.h"
@@ -7,6 +8,7 @@
 #include "scheduler/api/points/point_calls.h"
 #include "scheduler/backups/backups.h"
 #include "scheduler/planner/recovery_placement.h"
+#include "scheduler/state/points/migrations.h"
 
 #define ROWS_MAX     2000  /* in each list, which bounds the time on the state thread */
 #define RECONNECT_MS 10000 /* a shorter absence may be a restart or an election */
@@ -15,8 +17,12 @@ static bool is_connected(const void *agents, const struct agent *agent) {
     return agents_here(agents, agent->number);
 }
 
+static uint64_t free_bytes(const void *agents, const struct agent *agent) {
+    return agents_free_bytes(agents, agent);
+}
+
 static struct loss_preview preview_of(const struct call *call) {
-    return (struct loss_preview){is_connected, call->parts->agents};
+    return (struct loss_preview){is_connected, call->parts->agents, free_bytes};
 }
 
 /* Whether the agent may be about to report data that makes a restore unnecessary. */
@@ -24,6 +30,15 @@ static bool is_reconnecting(struct agents *agents, const struct agent *agent) {
     if (agent->status != AGENT_ACTIVE) return false;
     if (agents_here(agents, agent->number)) return !agent_keeps_volumes(agent) && agents_keep_volumes(agents, agent);
     return agents_silence_ms(agents, agent->number) < RECONNECT_MS;
+}
+
+/* The connection of a machine that has lost power stays open for several seconds, so only a response proves life. */
+static bool is_unconfirmed(const struct call *call, const struct agent *agent) {
+    struct agents *agents = call->parts->agents;
+    const uint64_t now_ms = clock_mono_ms(), heard_ms = call->args->heard_ms;
+    if (!heard_ms || heard_ms > now_ms || !agents_here(agents, agent->number) || agents_stall(agents, agent->number))
+        return false;
+    return !agents_heard_since(agents, agent->number, now_ms - heard_ms);
 }
 
 /* Returns false after an error response. */
@@ -41,7 +56,7 @@ static bool machines_write(struct json_writer *w, const struct call *call) {
     unsigned count = 0;
     member_array(w, "machines");
     for (const struct agent *a = NULL; (a = state_agent_next(call->lead->state, a ? a->number : 0));) {
-        is_provisional |= is_reconnecting(call->parts->agents, a);
+        is_provisional |= is_reconnecting(call->parts->agents, a) || is_unconfirmed(call, a);
         if (agent_given_up(a) || agents_here(call->parts->agents, a->number) || ++count > ROWS_MAX) continue;
         json_begin_object(w);
         member_string(w, "agent_id", a->id);
@@ -53,15 +68,10 @@ static bool machines_write(struct json_writer *w, const struct call *call) {
     return count <= ROWS_MAX;
 }
 
-static const struct volume_job *recovery_job(const struct state *state, const struct volume *volume) {
-    const struct volume_job *job = volume->restore_job ? state_volume_job(state, volume->restore_job) : NULL;
-    return job && volume_job_item(state, job, 0)->recovers ? job : NULL;
-}
-
 static void volume_write(struct json_writer *w, const struct call *call, const struct volume *v) {
     const struct state *state = call->lead->state;
     const struct loss_preview preview = preview_of(call);
-    const struct volume_job *job = recovery_job(state, v);
+    const struct volume_job *job = volume_recovery_job(state, v);
     const struct point *backup = volume_backup(state, v);
     struct data_obstacle obstacle = {0};
     char id[POINT_ID_TEXT];
@@ -70,6 +80,7 @@ static void volume_write(struct json_writer *w, const struct call *call, const s
     member_string(w, "name", v->name);
     member_string(w, "role", v->role);
     member_string(w, "machine", v->machine);
+    if (volume_persistent(v)) member_bool(w, "persistent", true);
     if (job) {
         member_string(w, "state", "restoring");
         member_string(w, "job", point_id_text(job->id, id));
@@ -92,7 +103,7 @@ static bool volumes_write(struct json_writer *w, const struct call *call) {
     unsigned count = 0;
     member_array(w, "volumes");
     for (const struct volume *v = NULL; count <= ROWS_MAX && (v = state_volume_next(state, v ? v->number : 0));)
-        if ((volume_is_lost(state, &preview, v) || recovery_job(state, v)) && ++count <= ROWS_MAX)
+        if ((volume_is_lost(state, &preview, v) || volume_recovery_job(state, v)) && ++count <= ROWS_MAX)
             volume_write(w, call, v);
     json_end_array(w);
     return count <= ROWS_MAX;
@@ -118,6 +129,21 @@ static bool images_write(struct json_writer *w, const struct call *call) {
     return count <= ROWS_MAX;
 }
 
+static bool migrations_write(struct json_writer *w, const struct state *state) {
+    unsigned count = 0;
+    member_array(w, "migrations");
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
+        if (!migration_is_repeating(state, s)) continue;
+        if (++count > ROWS_MAX) break;
+        json_begin_object(w);
+        member_string(w, "name", s->name);
+        member_bool(w, "failed", !s->open || order_wait(state, state_version(state, s->version)).state > ORDER_PENDING);
+        json_end_object(w);
+    }
+    json_end_array(w);
+    return count <= ROWS_MAX;
+}
+
 void serve_get_recovery_plan(struct call *call) {
     struct json_writer w;
     struct buf body;
@@ -132,6 +158,7 @@ void serve_get_recovery_plan(struct call *call) {
     bool is_complete = machines_write(&w, call);
     is_complete &= volumes_write(&w, call);
     is_complete &= images_write(&w, call);
+    is_complete &= migrations_write(&w, call->lead->state);
     member_bool(&w, "truncated", !is_complete);
     member_bool(&w, "restore_pending", state_backup_target(call->lead->state)->restore_pending);
     member_bool(&w, "rehearsal", state_is_rehearsal(call->lead->state));

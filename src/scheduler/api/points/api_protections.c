@@ -15,6 +15,7 @@ static void row_write(struct json_writer *w, const struct protection *p) {
     if (*p->schedule) member_string(w, "schedule", p->schedule);
     if (p->keep) member_u64(w, "keep", p->keep);
     if (p->max_pause_ms) member_u64(w, "max_pause_ms", p->max_pause_ms);
+    if (p->lease_ms) member_u64(w, "lease_ms", p->lease_ms);
     if (*p->stack) member_string(w, "stack", p->stack);
     json_end_object(w);
 }
@@ -67,6 +68,8 @@ static int command_fill(const Conclave__PointApi__Protections *body, struct aren
         entry->keep = given->keep;
         entry->has_max_pause_ms = given->has_max_pause_ms;
         entry->max_pause_ms = given->max_pause_ms;
+        entry->has_lease_ms = given->has_lease_ms;
+        entry->lease_ms = given->lease_ms;
         if (!given->has_enabled && (given->schedule || given->has_keep || given->has_max_pause_ms))
             return err_set(err, ERR_INVALID, "enabled: this field is required with schedule, keep and max_pause_ms");
         if (protection_check(entry, err)) return err->code;

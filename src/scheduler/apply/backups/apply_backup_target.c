@@ -5,6 +5,7 @@
 #include "scheduler/apply/apply.h"
 #include "scheduler/state/backups/backup_change.h"
 #include "scheduler/state/backups/backup_status.h"
+#include "scheduler/state/backups/cache_volumes.h"
 
 #define SEALED_MAX (128u << 10)
 #define IN_USE     "A restore is reading from the backup target: try again when it has finished"
@@ -51,11 +52,39 @@ enum outcome_code apply_backup_target_set(struct apply *a, const Conclave__Log__
     struct backup_target *target = backup_target_change(state);
     struct backup_repository *cluster = backup_repository_use(a, CLUSTER_REPOSITORY);
     settings_store(a, target, c);
+    if (c->incarnation > backups_incarnation(state)) {
+        target->incarnation = c->incarnation;
+        target->unclaimed = true;
+        maintenance_revoke(state);
+    }
     target->superseded = false;
     target->reconciled = false;
     cluster->retry_ms = 0;
     cluster->maintenance_retry_ms = 0;
+    bytes_set(&cluster->reserved, NULL, 0);
+    cache_volumes_flag(state);
+    for (const struct backup_repository *r = NULL; (r = backup_repository_after(state, r));)
+        if (r->damaged) backup_repository_change(state, r)->damaged = false;
     return OUTCOME_OK;
+}
+
+/* A repository may already use the reserved key, so it is replaced only if the masters have lost its sealing key. */
+enum outcome_code apply_backup_key_reserve(struct apply *a, const Conclave__Log__BackupKeyReserve *c) {
+    const struct backup_repository *found = state_backup_repository(a->state, CLUSTER_REPOSITORY);
+    if (c->key_id.len != 16 || c->sealed.len < SECRET_SEAL_BYTES || c->sealed.len > SEALED_MAX)
+        return apply_refuse(a, "The sealed recovery key is malformed");
+    if (state_backup_target(a->state) ||
+        (found && found->reserved.len && !memcmp(found->reserved_key_id, c->key_id.data, 16)))
+        return OUTCOME_NO_CHANGE;
+    struct backup_repository *cluster = backup_repository_use(a, CLUSTER_REPOSITORY);
+    memcpy(cluster->reserved_key_id, c->key_id.data, sizeof cluster->reserved_key_id);
+    bytes_set(&cluster->reserved, c->sealed.data, c->sealed.len);
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_backup_key_reveal(struct apply *a, const Conclave__Log__BackupKeyReveal *c) {
+    (void)c;
+    return state_backup_target(a->state) ? OUTCOME_OK : apply_refuse(a, "%s", backups_suspension(a->state));
 }
 
 enum outcome_code apply_backup_target_remove(struct apply *a, const Conclave__Log__BackupTargetRemove *c) {

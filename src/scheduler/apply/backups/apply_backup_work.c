@@ -3,9 +3,13 @@
 #include <string.h>
 
 #include "scheduler/apply/points/apply_points.h"
+#include "scheduler/apply/volumes/apply_volumes.h"
 #include "scheduler/state/backups/backup_change.h"
+#include "scheduler/state/backups/backup_groups.h"
 #include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/volumes/volume_change.h"
+
+#define UPLOAD_VERIFY_INTERVAL_MS 3600000
 
 typedef Conclave__Log__BackupBegin Begin;
 typedef Conclave__Log__BackupEnd End;
@@ -16,7 +20,7 @@ static bool may_upload(const struct state *state, const Begin *c, const struct a
     if (state_backup_target(state)->unclaimed || backup_limit_fault(state, c->role)) return false;
     if (c->work == BACKUP_WORK(UPLOAD_IMAGE)) {
         const struct image *image = state_image(state, c->subject);
-        return image && !strcmp(image->role, c->role) && !image_backup(state, image);
+        return image && !strcmp(image->role, c->role) && image_needs_backup(state, image);
     }
     const struct volume *volume = state_volume(state, c->subject);
     const struct point *point = volume ? volume_upload_point(state, volume) : NULL;
@@ -32,6 +36,7 @@ static bool may_begin(const struct state *state, const Begin *c) {
     case BACKUP_WORK(UPLOAD_IMAGE):
         return agent && may_upload(state, c, agent);
     case BACKUP_WORK(MAINTAIN):
+        if (backup_target_is_shared(state_backup_target(state), state->cluster_ms)) return false;
         return agent && r && *c->role && backups_are_reconciled(state) && !backups_are_in_use(state, c->role);
     case BACKUP_WORK(WRITE):
     case BACKUP_WORK(RETAIN):
@@ -55,12 +60,14 @@ enum outcome_code apply_backup_begin(struct apply *a, const Begin *c) {
     r->subject = c->subject;
     r->point = 0;
     r->run = state->backup_run_last;
+    r->verifies = r->verified_run < state->backup_run_last || state->cluster_ms >= r->verify_ms;
     text_set(&r->machine, c->agent ? state_agent(state, c->agent)->hostname : "");
     text_set(&r->run_error, c->run_error ? c->run_error : "");
     if (c->work == BACKUP_WORK(UPLOAD_VOLUME)) {
         r->point = state_volume(state, c->subject)->upload_point;
         r->run = state_volume(state, c->subject)->upload_run;
     } else if (c->work == BACKUP_WORK(WRITE)) {
+        backup_groups_settle(state);
         r->subject = state_backup_target(state)->uploads;
         r->run = c->run;
     } else if (c->work == BACKUP_WORK(RETAIN)) {
@@ -87,8 +94,8 @@ static uint64_t upload_count(struct state *state, struct backup_repository *r, c
     return ++target->uploads;
 }
 
-static void volume_backup_record(struct apply *a, struct backup_repository *r, const struct point *source,
-                                 const End *c) {
+static struct point *volume_backup_record(struct apply *a, struct backup_repository *r, const struct point *source,
+                                          const End *c) {
     struct point *point = volume_backup_add(a, r->role, c->snapshot);
     point->upload = upload_count(a->state, r, c);
     point->wall_ms = source->wall_ms;
@@ -102,6 +109,7 @@ static void volume_backup_record(struct apply *a, struct backup_repository *r, c
     text_set(&point->stack, source->stack);
     text_set(&point->writers, source->writers);
     point_join(a->state, point);
+    return point;
 }
 
 static void volume_fail(struct state *state, const struct volume *found, uint64_t run, const char *error,
@@ -125,6 +133,7 @@ static void volume_upload_end(struct apply *a, struct backup_repository *r, cons
     const struct point *source = state_point(a->state, r->point);
     const char *error = upload_fault(a->state, r, c);
     if (!found) return;
+    volume_tell(a, found); /* Its agent may evict the snapshot again. */
     if (error) {
         r->failures++;
         volume_fail(a->state, found, r->run, error, c->retry_ms);
@@ -132,8 +141,13 @@ static void volume_upload_end(struct apply *a, struct backup_repository *r, cons
         return;
     }
     if (!source || !point_is_usable(source)) return; /* files may have been deleted while restic read them */
-    volume_backup_record(a, r, source, c);
+    const bool is_first = !volume_backup(a->state, found);
+    struct point *backup = volume_backup_record(a, r, source, c);
     struct volume *volume = volume_change(a->state, found);
+    volume->backup_job = source->job;
+    backup->staged = !is_first && backup_group_missing(a->state, volume);
+    volume->staged_backup = backup->staged ? backup->id : 0;
+    backup_group_settle(a->state, volume);
     volume->backup_run = r->run;
     text_set(&volume->backup_error, "");
     if (volume->upload_point == source->id) volume->upload_point = 0;
@@ -197,6 +211,7 @@ static void write_end(struct apply *a, struct backup_repository *r, const End *c
     text_set(&r->error, "");
     target->published = r->subject;
     target->written_wall_ms = a->wall_ms;
+    if (target->unclaimed) target->shared_until_ms = time_add(a->state->cluster_ms, BACKUP_TAKEOVER_MS);
     target->unclaimed = false;
     target->reconciled = false;
     cluster_backups_add(a->state, c);
@@ -214,13 +229,29 @@ static bool is_absent(const End *c, const char *snapshot) {
 static void absent_mark(struct state *state, const char *role, const End *c) {
     for (size_t i = 0; i < c->n_absent; i++) {
         const struct point *p = state_point(state, backup_point_id(c->absent[i]));
-        if (p && !strcmp(p->snapshot, c->absent[i]) && !strcmp(p->role, role)) point_change(state, p)->damaged = true;
+        if (!p || p->damaged || strcmp(p->snapshot, c->absent[i]) != 0 || strcmp(p->role, role) != 0) continue;
+        point_change(state, p)->damaged = true;
+        backup_damage_note(state, role);
     }
     for (const struct image_backup *b = NULL; c->n_absent && (b = state_image_backup_next(state, b ? b->number : 0));) {
-        if (strcmp(b->role, role) != 0 || !is_absent(c, b->snapshot)) continue;
+        if (b->damaged || strcmp(b->role, role) != 0 || !is_absent(c, b->snapshot)) continue;
         struct image_backup *absent = tally_touch(state, RECORD_IMAGE_BACKUP, b->number);
         absent->damaged = true;
+        backup_damage_note(state, role);
     }
+}
+
+/* Records what an agent has found out about the stored data. After a loss, the next upload looks for more. */
+static void findings_record(struct state *state, struct backup_repository *r, const End *c) {
+    const bool is_upload = r->work != BACKUP_WORK(MAINTAIN);
+    if (is_upload && r->verifies && !c->has_failure) {
+        if (r->run > r->verified_run) r->verified_run = r->run;
+        r->verify_ms = time_add(state->cluster_ms, UPLOAD_VERIFY_INTERVAL_MS);
+    }
+    absent_mark(state, r->role, c);
+    if (c->repaired) r->intact_upload = state_backup_target(state)->uploads + 1;
+    if (c->repaired || (c->has_failure && c->failure == BACKUP_WORK_FAILURE(DAMAGED)))
+        backup_damage_note(state, r->role);
 }
 
 static void maintenance_end(struct apply *a, struct backup_repository *r, const End *c) {
@@ -228,7 +259,6 @@ static void maintenance_end(struct apply *a, struct backup_repository *r, const 
     r->maintenance_failures = c->has_failure ? r->maintenance_failures + 1 : 0;
     r->maintenance_retry_ms = time_add(a->state->cluster_ms, c->has_failure ? c->retry_ms : 0);
     text_set(&r->maintenance_error, c->has_failure ? c->error : "");
-    absent_mark(a->state, r->role, c);
     if (c->has_failure) return;
     r->has_garbage = false;
     if (r->work == BACKUP_WORK(MAINTAIN) || c->checked) {
@@ -267,6 +297,7 @@ enum outcome_code apply_backup_end(struct apply *a, const End *c) {
     if (r->work == BACKUP_WORK(MAINTAIN)) restores_wake(a, r->role);
     if (r->revoked || (c->has_failure && !c->error)) return OUTCOME_OK;
 
+    if (r->agent) findings_record(a->state, r, c);
     if (r->work == BACKUP_WORK(UPLOAD_VOLUME))
         volume_upload_end(a, r, c);
     else if (r->work == BACKUP_WORK(UPLOAD_IMAGE))

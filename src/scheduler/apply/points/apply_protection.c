@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "scheduler/apply/points/apply_points.h"
+#include "wire/backup_test.h"
 
 static const char *stack_of(const Conclave__Log__ProtectionSet *c) {
     return c->stack ? c->stack : "";
@@ -24,6 +25,8 @@ static enum outcome_code command_check(struct apply *a, const Conclave__Log__Pro
         if (protection_check(c->protections[i], &err)) return apply_refuse(a, "x-backup: %.140s", err.text);
         if (!*c->protections[i]->volume && !*stack_of(c))
             return apply_refuse(a, "An x-backup setting must name a volume or a stack");
+        if (c->protections[i]->lease_ms && (*c->protections[i]->volume || !is_backup_test_stack(stack_of(c))))
+            return apply_refuse(a, "Only the temporary stack of a backup test can have a lease: omit lease_ms");
         added += !known_find(a->state, c, c->protections[i]->volume);
     }
     for (const struct protection *p = NULL; added && (p = state_protection_next(a->state, p ? p->number : 0));)
@@ -39,6 +42,7 @@ static bool protection_put(struct apply *a, const Conclave__Log__ProtectionSet *
     const struct protection *known = known_find(a->state, c, given->volume);
     const char *schedule = given->schedule ? given->schedule : "";
     bool same_times = known && known->enabled == (given->enabled != 0) && !strcmp(known->schedule, schedule);
+    if (given->lease_ms || (known && known->lease_ms)) same_times = false;
     if (same_times && known->keep == given->keep && known->max_pause_ms == given->max_pause_ms &&
         !strcmp(known->stack, stack_of(c)))
         return false;
@@ -47,6 +51,7 @@ static bool protection_put(struct apply *a, const Conclave__Log__ProtectionSet *
     if (!same_times) p->since_wall_ms = a->wall_ms;
     p->enabled = given->enabled;
     p->keep = given->keep;
+    p->lease_ms = given->lease_ms;
     p->max_pause_ms = given->max_pause_ms;
     text_set(&p->schedule, schedule);
     text_set(&p->stack, stack_of(c));

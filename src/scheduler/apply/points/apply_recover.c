@@ -14,14 +14,15 @@ enum outcome_code apply_volume_recover(struct apply *a, const Conclave__Log__Vol
     if (!data_plan_of_recovery(a->state, c, &plan)) return data_obstacle_refuse(a, &plan.obstacle);
     const struct volume *first = state_volume(a->state, c->volumes[0]);
     struct volume_job *job = volume_job_add(a, c->job, first->role, POINT_CAUSE(RESTORE), VOLUME_JOB_PREPARING);
-    text_set(&job->stack, volume_stack_name(first));
     restore_items_add(a, job, &plan);
     for (uint32_t i = 0; i < job->item_count; i++) {
         struct volume_job_item *item = volume_job_item_change(a->state, job, i);
         const struct volume *lost = state_volume(a->state, c->volumes[i]);
+        if (!*job->stack) text_set(&job->stack, volume_stack_name(lost));
         item->recovers = lost->number;
         claims_transfer(a->state, lost, state_volume(a->state, item->volume));
         volume_phase_set(a->state, lost, VOLUME_ASIDE);
+        volume_recovered_set(a->state, volume_change(a->state, lost), true);
     }
     return OUTCOME_OK;
 }

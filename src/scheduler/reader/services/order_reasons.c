@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/released_text.h"
+#include "scheduler/state/points/migrations.h"
 #include "scheduler/state/services/cold_start.h"
 #include "scheduler/state/services/unchecked.h"
 #include "services/spec/exposed_ports.h"
@@ -51,7 +52,18 @@ static bool is_linked(const void *view, const struct task *copy) {
     return !view_agent_silent(view, copy->agent);
 }
 
+static bool migration_say(const struct state *state, const struct slot *slot, struct buf *ret) {
+    const struct service *job = slot_awaited_migration(state, slot);
+    if (!job) return false;
+    (void)buf_printf(ret, "%s waits for %s to run again on the data from the backup", ret->len ? "; it" : "It",
+                     job->name);
+    if (job_lacks_run(state, job))
+        (void)buf_printf(ret, ", but that job did not succeed: use conclave job run %s to retry it", job->name);
+    return true;
+}
+
 bool cold_start_say(const struct view *view, const struct slot *slot, struct buf *ret) {
+    if (migration_say(view->state, slot, ret)) return true;
     if (slot_cold_cause(view->state, slot) == COLD_NONE) return false;
     const Conclave__Services__Dependency *awaited = cold_start_awaits(
         view->state, state_version(view->state, slot->version), (struct cold_witness){is_linked, view});

@@ -285,6 +285,8 @@ static enum home_wait misfit_say(const struct view *view, const struct slot *slo
                                                                    : "is unreachable");
         if (name && volume_replicated(home->volume))
             SAY("run conclave volume show %s to see why the volume has not failed over", name);
+        else if (name && !shut_down && volume_backup(state, home->volume) && !spare_of(state, home->volume))
+            SAY("check its agent, or if the machine is permanently lost, run conclave backup restore --missing");
         else if (home->agent && !agent_given_up(home->agent))
             SAY("%s", shut_down ? "start that machine" : UNREACHABLE_ADVICE);
         else if (name && (spare = spare_of(state, home->volume)))

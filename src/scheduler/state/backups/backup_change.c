@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/backups/backup_groups.h"
 #include "scheduler/state/points/point_change.h"
 #include "scheduler/state/volumes/volume_change.h"
 
@@ -38,6 +39,12 @@ struct backup_repository *backup_repository_use(struct apply *a, const char *rol
     r->maintained_wall_ms = a->wall_ms;
     map_put(&a->state->backup_roles, role_hash(role), r->number);
     return r;
+}
+
+void backup_damage_note(struct state *state, const char *role) {
+    struct backup_repository *r = backup_repository_change(state, state_backup_repository(state, role));
+    r->damaged = true;
+    r->verify_ms = 0;
 }
 
 /* ---- backups of volumes and images ---- */
@@ -117,7 +124,8 @@ static void repository_clear(struct state *state, const struct backup_repository
     struct backup_repository *r = backup_repository_change(state, found);
     r->revoked = true;
     r->snapshots = 0;
-    r->has_garbage = false;
+    r->has_garbage = r->damaged = false;
+    r->intact_upload = r->verify_ms = 0;
     errors_clear(r);
 }
 
@@ -140,12 +148,16 @@ void backups_begin_incarnation(struct state *state) {
         backup_repository_change(state, r)->lease = 0;
     if (!state_backup_target(state)) return;
     struct backup_target *target = backup_target_change(state);
+    staged_backups_drop(state); /* The lost cluster has since pruned them, or named them in a manifest. */
     target->restore_pending = true;
     target->unclaimed = true;
+    if (target->incarnation && target->incarnation < UINT32_MAX) target->incarnation++;
     target->superseded = false;
     target->reconciled = false;
     target->published = target->uploads;
     target->run = target->finished_run;
+    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));)
+        target->last_old_agent = a->number;
 }
 
 /* ---- snapshots of the state, and invariants ---- */
@@ -166,6 +178,7 @@ static const char *repositories_fault(const struct state *state, uint64_t snapsh
     uint64_t counted = 0;
     for (const struct backup_repository *r = NULL; (r = backup_repository_after(state, r));) {
         if (state_backup_repository(state, r->role) != r) return "a role has two backup repositories";
+        if (r->reserved.len && r->reserved.len < SECRET_SEAL_BYTES) return "a reserved recovery key is malformed";
         if (r->lease && !r->revoked && !state_backup_target(state)) return "a backup lease has no target";
         counted += r->snapshots;
     }

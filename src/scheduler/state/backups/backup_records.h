@@ -34,7 +34,10 @@
     X(26, tested_role, TEXT)                                                                                           \
     X(27, tested_stack, TEXT)                                                                                          \
     X(28, test_duration_ms, U64)                                                                                       \
-    X(29, test_error, TEXT)
+    X(29, test_error, TEXT)                                                                                            \
+    X(40, last_old_agent, U32)  /* the highest agent number when the masters were restored */                          \
+    X(41, shared_until_ms, U64) /* cluster time until which the original cluster may still be writing */               \
+    X(42, incarnation, U32)     /* of its backups since it took the target back; 0: that of the cluster */
 
 struct backup_target {
     BACKUP_TARGET_RECORD(RECORD_FIELD_MEMBER)
@@ -57,16 +60,23 @@ struct backup_target {
     X(12, maintenance_error, TEXT)                                                                                     \
     X(13, maintenance_retry_ms, U64)                                                                                   \
     X(14, maintained_run, U64) /* the latest backup run when the last MAINTAIN began */                                \
-    X(20, lease, U64)          /* 0: it has no writer, and the rest describes the previous one */                      \
-    X(21, work, U32)           /* BACKUP_WORK */                                                                       \
-    X(22, agent, U32)          /* 0: a leader */                                                                       \
+    X(15, reserved_key_id, BYTES16)                                                                                    \
+    X(16, reserved, SEALED)  /* the recovery key of an unfinished first setup; only in the cluster repository */       \
+    X(17, verified_run, U64) /* the latest backup run when an upload last looked for lost files */                     \
+    X(18, verify_ms, U64)    /* cluster time from which the next upload does that again */                             \
+    X(19, damaged, FLAG)     /* data was lost or unreadable, and no setup has acknowledged that */                     \
+    X(20, lease, U64)        /* 0: it has no writer, and the rest describes the previous one */                        \
+    X(21, work, U32)         /* BACKUP_WORK */                                                                         \
+    X(22, agent, U32)        /* 0: a leader */                                                                         \
     X(23, machine, TEXT)                                                                                               \
     X(24, term, U64)     /* in which the lease was taken */                                                            \
     X(25, revoked, FLAG) /* the target has changed, so the result is ignored */                                        \
     X(26, subject, U64)  /* the number of the volume or image; for WRITE, the uploads so far */                        \
     X(27, point, U64)    /* ID of the snapshot that is being uploaded */                                               \
     X(28, run, U64)      /* the backup run for which the result counts */                                              \
-    X(29, run_error, TEXT)
+    X(29, run_error, TEXT)                                                                                             \
+    X(35, verifies, FLAG)     /* the upload first looks for lost files */                                              \
+    X(36, intact_upload, U64) /* uploads with a lower ordinal precede the last loss of pack files */
 
 struct backup_repository {
     BACKUP_REPOSITORY_RECORD(RECORD_FIELD_MEMBER)

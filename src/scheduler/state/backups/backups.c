@@ -18,6 +18,11 @@ const struct backup_target *state_backup_target(const struct state *state) {
     return slab_get(&state->backup_targets, state->backup_target_last);
 }
 
+uint32_t backups_incarnation(const struct state *state) {
+    const struct backup_target *target = state_backup_target(state);
+    return target && target->incarnation > state->incarnation ? target->incarnation : state->incarnation;
+}
+
 static bool has_role(const void *repositories, const void *role, uint64_t number) {
     const struct backup_repository *r = slab_get(repositories, number);
     return !strcmp(r->role, role);
@@ -84,8 +89,8 @@ bool image_backup_valid(const char *role, const char *digest, const char *snapsh
 /* ---- volumes ---- */
 
 static bool is_backup_of(const struct point *p, const struct volume *volume, uint64_t upload_max) {
-    return point_is_backup(p) && !p->damaged && p->upload <= upload_max && !strcmp(p->name, volume->name) &&
-           !strcmp(p->role, volume->role);
+    return point_is_backup(p) && !p->damaged && !p->staged && p->upload <= upload_max &&
+           !strcmp(p->name, volume->name) && !strcmp(p->role, volume->role);
 }
 
 /* The order of uploads counts where it is known, because an agent's clock may have been wrong. */
@@ -137,8 +142,8 @@ const char *backups_suspension(const struct state *state) {
     if (target->restore_pending)
         return "backups are paused until the cluster is fully restored: run conclave backup restore --missing";
     if (target->superseded)
-        return "another cluster has taken over the backup target: shut this one down, or run conclave backup setup "
-               "with another URL";
+        return "another cluster has taken over the backup target: shut down one of them. To keep this one, run "
+               "conclave backup setup --take-over";
     return NULL;
 }
 

@@ -62,6 +62,17 @@ static inline bool backup_work_is_maintenance(uint32_t work) {
 static inline bool backup_target_is_claimed(const struct backup_target *target) {
     return target->written_wall_ms && !target->unclaimed;
 }
+
+/* The incarnation that new backups are tagged with. The cluster with the highest one owns the target. */
+uint32_t backups_incarnation(const struct state *state);
+
+#define BACKUP_TAKEOVER_MS UINT64_C(7200000) /* twice the time between two manifests of the original cluster */
+
+/* Whether the cluster that these masters were restored from may still be writing. Leases do not exclude its writers, so
+ * their locks must stay, and no role's repository may be pruned. */
+static inline bool backup_target_is_shared(const struct backup_target *target, uint64_t cluster_ms) {
+    return target->unclaimed || cluster_ms < target->shared_until_ms;
+}
 static inline bool backup_run_is_active(const struct backup_target *target) {
     return target->run > target->finished_run;
 }

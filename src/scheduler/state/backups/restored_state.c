@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/backups/backup_change.h"
 #include "scheduler/state/state_private.h"
 
 void state_relocate_backup_target(struct state *state, const Conclave__Log__BackupTargetSet *location) {
@@ -13,6 +14,21 @@ void state_relocate_backup_target(struct state *state, const Conclave__Log__Back
     text_set(&target->url, location->url);
     memcpy(target->key_id, location->key_id.data, sizeof target->key_id);
     bytes_set(&target->sealed, location->sealed.data, location->sealed.len);
+    state_settle(state);
+}
+
+void state_list_cluster_backups(struct state *state, Conclave__Backup__Entry *const *entries, size_t count) {
+    cluster_backups_clear(state);
+    for (size_t i = count < CLUSTER_BACKUPS_MAX ? count : CLUSTER_BACKUPS_MAX; i-- > 0;) {
+        struct cluster_backup *backup = record_put(state, RECORD_CLUSTER_BACKUP, ++state->cluster_backup_last);
+        text_set(&backup->snapshot, entries[i]->snapshot);
+        backup->incarnation = entries[i]->incarnation;
+        backup->index = entries[i]->index;
+        backup->wall_ms = entries[i]->wall_ms;
+        backup->volumes = entries[i]->volumes;
+        backup->images = entries[i]->images;
+        backup->bytes = entries[i]->bytes;
+    }
     state_settle(state);
 }
 

@@ -183,7 +183,7 @@ static bool creation_check(const struct state *state, const struct data_plan *pl
             agent->hostname, item.name);
     for (uint32_t i = 0; i < plan->count; i++)
         created += !plan->items[i].volume;
-    if (quota_volumes_full(state, role, created))
+    if (!item.replaces_lost && quota_volumes_full(state, role, created))
         return data_obstacle_set(
             ret, "limit",
             "role %.100s has reached its limit on volumes: remove some, or raise it with conclave role set", role);

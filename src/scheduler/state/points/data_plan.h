@@ -19,6 +19,7 @@ struct data_item {
     const struct volume *volume; /* NULL: a local volume is created */
     const char *name;
     const struct agent *home; /* of that new volume; data_plan_add chooses it, unless it is set for a backup */
+    bool replaces_lost;       /* the new volume takes the place of a lost one in the limits of its role */
 };
 
 struct data_plan { /* borrows from the state and the command */

@@ -14,6 +14,12 @@ bool volume_is_lost(const struct state *state, const struct loss_preview *previe
     return volume_current(volume) && !is_live(preview, volume_agent(state, volume));
 }
 
+bool volume_is_presumed_lost(const struct state *state, const struct volume *volume) {
+    const struct backup_target *target = state_backup_target(state);
+    if (!target || !target->restore_pending || !volume_current(volume)) return false;
+    return volume_is_lost(state, NULL, volume) || !agent_keeps_volumes(volume_agent(state, volume));
+}
+
 /* Restored masters do not know about later moves and recoveries, and find their results as unclaimed volumes. */
 static bool may_be_successor(const struct volume *other, const struct volume *lost) {
     if (other->claim_count || other->restored_from || volume_broken(other) || volume_is_path(other)) return false;
@@ -39,12 +45,10 @@ static bool loss_check(const struct state *state, const struct loss_preview *pre
     const struct agent *holder = live_data_agent(state, preview, v);
     if (holder)
         return data_obstacle_set(
-            ret, "live-data", "%.64s still has data of this volume: run conclave volume choose %.100s --machine %.64s",
-            holder->hostname, v->name, holder->hostname);
-    if (volume_persistent(v))
-        return data_obstacle_set(ret, "no-backup",
-                                 "a framework's persistent volume cannot leave its machine: recover its files with "
-                                 "conclave volume restore --as NAME, and then run conclave volume rm");
+            ret, "live-data",
+            "%.64s still has data of this volume: run conclave volume choose %.100s --machine %.64s%s",
+            holder->hostname, v->name, holder->hostname,
+            volume_replicated(v) ? "" : ", or delete that data with conclave volume rm to use the backup");
     if (v->phase != VOLUME_KEPT || v->restore_job)
         return data_obstacle_set(ret, "blocked", "the volume is in state %s: see conclave volume show %.100s",
                                  v->restore_job ? "restoring" : volume_state_name(v), v->name);
@@ -57,9 +61,14 @@ const struct point *lost_volume_backup(const struct state *state, const struct l
     const struct point *backup = volume_backup(state, volume);
     if (!backup)
         (void)data_obstacle_set(ret, "no-backup",
-                                "there is no backup; to start without the data, run conclave volume abandon %.200s",
-                                volume->name);
+                                "there is no backup; to start without the data, run conclave volume %s %.200s",
+                                volume_persistent(volume) ? "rm" : "abandon", volume->name);
     return backup;
+}
+
+const struct volume_job *volume_recovery_job(const struct state *state, const struct volume *volume) {
+    const struct volume_job *job = volume->restore_job ? state_volume_job(state, volume->restore_job) : NULL;
+    return job && volume_job_item(state, job, 0)->recovers ? job : NULL;
 }
 
 bool data_plan_of_recovery(const struct state *state, const Conclave__Log__VolumeRecover *c, struct data_plan *ret) {
@@ -79,7 +88,7 @@ bool data_plan_of_recovery(const struct state *state, const Conclave__Log__Volum
         if (!backup) return false;
         if (backup->id != c->points[i] || strcmp(backup->role, role) != 0)
             return data_obstacle_set(obstacle, "pending", "the backups of %.100s have changed: try again", lost->name);
-        const struct data_item item = {.point = backup, .name = lost->name, .home = home};
+        const struct data_item item = {.point = backup, .name = lost->name, .home = home, .replaces_lost = true};
         if (!data_plan_add(state, ret, item, obstacle)) return false;
     }
     return volume_job_limit_check(state, role, obstacle);

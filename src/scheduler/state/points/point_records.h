@@ -34,7 +34,8 @@
     X(26, keep, U32)      /* likewise, the retention count of a snapshot */                                            \
     X(27, orphaned, FLAG) /* a snapshot whose volume was removed */                                                    \
     X(28, snapshot, TEXT) /* the restic snapshot of a backup, which has no home */                                     \
-    X(29, upload, U64)    /* the ordinal of that upload; 0: the backup was learned from a manifest */
+    X(29, upload, U64)    /* the ordinal of that upload; 0: the backup was learned from a manifest */                  \
+    X(35, staged, FLAG)   /* a backup whose group is incomplete, so no manifest names it */
 
 struct point {
     POINT_RECORD(RECORD_FIELD_MEMBER)
@@ -53,7 +54,8 @@ struct point {
     X(6, schedule, TEXT)     /* a cron expression in UTC; "": daily */                                                 \
     X(7, keep, U32)          /* 0: SNAPSHOT_KEEP_DEFAULT */                                                            \
     X(8, max_pause_ms, U64)  /* 0: SNAPSHOT_PAUSE_DEFAULT_MS */                                                        \
-    X(9, since_wall_ms, U64) /* when it was enabled, or its schedule changed */
+    X(9, since_wall_ms, U64) /* when it was enabled, or its schedule changed, or its lease was renewed */              \
+    X(10, lease_ms, U64)     /* of the temporary stack of a backup test (planner/test_stacks.h), or 0 */
 
 struct protection {
     PROTECTION_RECORD(RECORD_FIELD_MEMBER)

@@ -52,6 +52,8 @@ struct service_before { /* a service as the last command that changed it found i
     uint64_t wish;
 };
 
+#define JOB_REWIND_LEVEL 5
+
 /* The times in these three records are cluster time unless they say otherwise. */
 #define SERVICE_RECORD(X)                                                                                              \
     X(1, number, U64)                                                                                                  \
@@ -90,6 +92,9 @@ struct service_before { /* a service as the last command that changed it found i
     X(700, ticket, U64)             /* of the latest deployment that changed it: stacks.h */                           \
     X(701, replaced, FLAG)          /* the latest revision of its stack removes it */                                  \
     X(694, restricts_sockets, FLAG) /* it was created at level 4 or later: services/spec/spec_sockets.h */             \
+    X(930, gap_from, U64)           /* the last interval in which due times were missed, in seconds since 1970 */      \
+    X(931, gap_until, U64)                                                                                             \
+    X(932, rewound_from, U64) /* due_after before the last JobRewind */                                                \
     X(940, held_by, U64) /* number of the volume job that keeps its copies stopped (points/volume_jobs.h), or 0 */     \
     X(941, released_index, U64) /* of the entry that ended the last such hold */
 
@@ -144,7 +149,8 @@ struct service {
     X(440, keeps_files, FLAG)    /* a file that its copy writes becomes a volume: written_files.h */                   \
     X(441, written_files, TEXT)  /* those that have, joined by ':' */                                                  \
     X(700, wrote_index, U64)     /* the last entry at which a copy started with a writable volume */                   \
-    X(701, origin, U64)          /* the version that a stack rollback has recreated it from, or 0 */
+    X(701, origin, U64)          /* the version that a stack rollback has recreated it from, or 0 */                   \
+    X(960, repeats, FLAG)        /* a recovery has undone its successful run: points/migrations.h */
 
 struct version {
     VERSION_RECORD(RECORD_FIELD_MEMBER)

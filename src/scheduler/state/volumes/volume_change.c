@@ -68,11 +68,11 @@ void volume_join(struct state *state, struct volume *v) {
     volume_count(state, v, 1);
     replicated_count(state, v, 1);
     if (volume_is_path(v)) (void)slab_put(&state->host_paths, v->number);
-    quota_volume_note(state, v->role, 1);
+    if (!v->recovered) quota_volume_note(state, v->role, 1);
 }
 
 static void volume_leave(struct state *state, struct volume *v) {
-    quota_volume_note(state, v->role, -1);
+    if (!v->recovered) quota_volume_note(state, v->role, -1);
     volume_count(state, v, -1);
     replicated_count(state, v, -1);
     if (volume_is_path(v)) slab_drop(&state->host_paths, v->number);
@@ -155,12 +155,21 @@ static void removal_forget(struct volume *volume) {
     text_set(&volume->last_writers, "");
 }
 
+void volume_recovered_set(struct state *state, struct volume *volume, bool recovered) {
+    if (volume->recovered == recovered) return;
+    quota_replicated_note(state, volume, -1);
+    volume->recovered = recovered;
+    quota_replicated_note(state, volume, 1);
+    quota_volume_note(state, volume->role, recovered ? -1 : 1);
+}
+
 void volume_phase_set(struct state *state, const struct volume *found, enum volume_phase phase) {
     struct volume *volume = volume_change(state, found);
     volume_count(state, volume, -1);
     volume->phase = phase;
     volume_count(state, volume, 1);
     CHECK(volume_current(volume) || volume->claim_count == 0);
+    if (volume_current(volume)) volume_recovered_set(state, volume, false);
     if (phase != VOLUME_REMOVING && !resources_empty(&volume->wiped)) { /* nobody wipes it any more */
         const struct agent *home = volume_agent(state, volume);
         resources_done(&volume->wiped);

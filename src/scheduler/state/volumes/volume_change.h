@@ -26,6 +26,8 @@ void volume_unconfirm(struct volume *volume);
 struct volume *volume_change(struct state *state, const struct volume *volume);
 /* A volume that stops being current must have no claims. */
 void volume_phase_set(struct state *state, const struct volume *volume, enum volume_phase phase);
+/* The flag is cleared when the volume becomes current again. */
+void volume_recovered_set(struct state *state, struct volume *volume, bool recovered);
 /* Drops a record without claims that this command has not changed. */
 void volume_drop(struct state *state, const struct volume *volume);
 /* The same for one of many. Returns whether the caller must restock its agent. */

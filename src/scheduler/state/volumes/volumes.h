@@ -134,7 +134,12 @@ struct volume_list { /* the volumes of a family, or those of a home; oldest firs
     X(964, failed_run, U64)      /* the same for the last snapshot or upload that failed */                            \
     X(965, backup_error, TEXT)   /* why its last upload failed */                                                      \
     X(966, backup_retry_ms, U64) /* cluster time */                                                                    \
-    X(967, restored_from, U64)   /* ID of the backup from which it was created under its own name, or 0 */
+    X(967, restored_from, U64)   /* ID of the backup from which it was created under its own name, or 0 */             \
+    X(969, recovered, FLAG) /* a recovery has set it aside, and its replacement counts toward role limits instead */   \
+    X(975, upload_job, U64) /* ID of the job that took its last scheduled snapshot (backups/backup_groups.h) */        \
+    X(976, backup_job, U64) /* the same for its last uploaded snapshot */                                              \
+    X(977, staged_backup, U64) /* ID of that backup while it is staged, or 0 */                                        \
+    X(978, cache, FLAG) /* a service has declared its name as a cache; kept only while there is a backup target */
 
 struct volume {
     VOLUME_RECORD(RECORD_FIELD_MEMBER)

@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Host a1 is lost without warning, with the volumes of a stack and of a framework, in a role that is at its limit.
+The tests share a cluster, in this order."""
+
+import os
+import shutil
+import signal
+import subprocess
+
+import pytest
+from backup_site import BackupSite
+from inside import Terminal
+from marks import needs_root
+from testbed import ANY, isolate, until
+
+pytestmark = needs_root
+RESTORE = "backup", "restore", "--missing"
+NAMES = {"prices", "app_rows", "mesos.orders"}
+
+
+def deploy(site, schema):
+    """The migration fails unless the file `allowed` exists. The web server records each start."""
+
+    def service(script, **keys):
+        keys |= {"user": "root", "network_mode": "host", "stop_signal": "SIGKILL"}
+        return {"command": ["sh", "-c", f"cd {site.where}; {script}"], **keys}
+
+    lasting = {"restart": "always", "deploy": {"update_config": {"monitor": "0s"}}}
+    migrated = {"migrate": {"condition": "service_completed_successfully"}}
+    services = {
+        "db": service("exec sleep 900", volumes=["rows:/mnt", "prices:/srv:ro"], **lasting),
+        "migrate": service(f"test -e allowed && echo {schema} >/mnt/schema", volumes=["rows:/mnt"], depends_on=["db"]),
+        "web": service("cat /mnt/schema >>starts; exec sleep 900", volumes=["rows:/mnt:ro"], **lasting),
+    }
+    services["web"]["depends_on"] = migrated
+    site.up("app", {"services": services, "volumes": {"rows": {}, "prices": {"external": True}}}, "--role", "shop")
+
+
+def create_persistent_volume(site, machine):
+    volume = {"name": "disk", "type": "SCALAR", "scalar": {"value": 10}}
+    volume["reservations"] = [{"type": "DYNAMIC", "role": "shop"}]
+    volume["disk"] = {"persistence": {"id": "orders"}, "volume": {"container_path": "data", "mode": "RW"}}
+    [agent] = (row["id"] for row in site.get("/slaves")["slaves"] if row["hostname"] == machine)
+    site.cli("reservation", "add", machine, "shop", "disk:10")
+    call = {"type": "CREATE_VOLUMES", "create_volumes": {"agent_id": {"value": agent}, "volumes": [volume]}}
+    site.api("POST", "/api/v1", call, status=202)
+
+
+def current(site):
+    return {row["name"]: row for row in site.get("volumes")["volumes"] if row["current"]}
+
+
+@pytest.fixture(scope="module")
+def site():
+    """Of the remaining hosts, a2 would be the first choice, but its disk is nearly full."""
+    made = BackupSite(isolate("test_backup_lost_host"), agents=4)
+    made.agents[1].dir.mkdir(parents=True, exist_ok=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=120m,mode=755", "small", made.agents[1].dir], check=True)
+    with made:
+        (made.where / "allowed").write_text("saved")
+        archive = shutil.make_archive(made.where / "files", "tar", made.where, "allowed")
+        for name in "prices", "mesos.orders":
+            made.cli("volume", "load", name, archive, "--machine", "a1", "--role", "shop")
+        until("both volumes are listed", lambda: len(current(made)) == 2)
+        create_persistent_volume(made, "a1")
+        deploy(made, schema=1)
+        made.cli("role", "set", "shop", "--max-volumes", len(NAMES))
+        made.cli("backup", "run")
+        deploy(made, schema=2)
+        (made.where / "allowed").unlink()
+        yield made
+    subprocess.run(["umount", "--lazy", made.agents[1].dir], check=True)
+
+
+def prompt(site):
+    terminal = Terminal([site.program, *RESTORE], env=os.environ | site.environment())
+    for text in "machine a1", "will be restored", "may still be running", "Continue? [y/N]":
+        terminal.type("", text)
+    return terminal
+
+
+def test_a_loss_is_noticed_at_once_and_the_default_answer_changes_nothing(site):
+    site.agents[0].process.send_signal(signal.SIGSTOP)  # Its connection stays open, as after a power cut.
+    terminal = prompt(site)
+    terminal.type("\n", "nothing was changed")
+    assert terminal.end() == 1
+    assert len(site.get("backups/recovery")["machines"]) == 1
+    assert {row["machine"] for row in current(site).values()} == {"a1"}
+
+
+def test_volumes_are_restored_together_where_there_is_space(site):
+    (site.where / "starts").write_text("")
+    terminal = prompt(site)
+    terminal.type("y\n", "migration app-migrate has not succeeded")
+    assert terminal.end() == 1
+    homes = {name: row["machine"] for name, row in current(site).items()}
+    assert set(homes) == NAMES and set(homes.values()) == {"a3", "a4"}, homes
+    assert homes["prices"] == homes["app_rows"]
+
+
+def test_a_service_waits_for_its_migration_even_if_that_fails(site):
+    site.cli("backup", "run")
+    assert "conclave job run app-migrate" in site.text("why", "app-web", status=ANY)
+    (site.where / "allowed").touch()
+    site.cli("job", "run", "app-migrate")
+    assert until("the web server starts", (site.where / "starts").read_text) == "2\n"
+    site.cli(*RESTORE)
+
+
+def test_a_framework_gets_its_files_by_creating_the_volume_again(site):
+    home = current(site)["mesos.orders"]["machine"]
+    create_persistent_volume(site, home)
+    assert [file.read_text() for file in site.where.glob(f"{home}/volumes/*/mesos.orders/allowed")] == ["saved"]
+    site.agents[0].process.send_signal(signal.SIGCONT)
+    until("the host is back", lambda: all(row["reachable"] for row in site.get("volumes")["volumes"]))
+    assert [row["machine"] for row in site.get("volumes")["volumes"] if row.get("persistent")] == [home]
+    assert [file.read_text() for file in site.where.glob("a1/volumes/*/mesos.orders/allowed")] == ["saved"]
+
+
+def test_the_old_volumes_do_not_count_toward_the_limit(site):
+    restore = *site.restore_command("prices"), "--as", "more"
+    assert "limit on volumes" in site.text(*restore, status=1)
+    site.cli("role", "set", "shop", "--max-volumes", len(NAMES) + 1)
+    site.cli(*restore)
+    site.cli("snapshot", "save", site.where / "state")
+    site.cli("snapshot", "verify", site.where / "state")
