@@ -7,6 +7,7 @@
 
 #include "scheduler/state/command.h"
 #include "scheduler/state/join_tokens.h"
+#include "scheduler/state/voter_goal.h"
 #include "state_world.h"
 
 static uint64_t add(struct world *w, const char *peer, uint64_t highest) {
@@ -157,8 +158,38 @@ static void only_a_master_that_the_leader_demoted_becomes_a_standby(void **state
     world_close(&w);
 }
 
+static enum outcome_code pin(struct world *w, bool pinned, char *address) {
+    return world_apply(w, make_packed(COMMAND(member_pin, .id = 1, .pinned = pinned, .peer = address, .http = address,
+                                              .link = address, .has_voters = pinned, .voters = 4)
+                                          ->message));
+}
+
+static bool keep_all(void *ctx, uint64_t id, const char *peer) {
+    (void)ctx, (void)id, (void)peer;
+    return true;
+}
+
+static void a_pin_raises_a_stored_goal_and_a_restore_forgets_the_goal(void **state) {
+    (void)state;
+    struct world w;
+    world_start(&w);
+    assert_int_equal(pin(&w, true, NULL), OUTCOME_REFUSED);
+    assert_int_equal(pin(&w, true, (char *)"a:1"), OUTCOME_OK);
+    assert_true(state_member(w.state, 1)->pinned && state_voter_goal(w.state).voters == 0);
+    assert_int_equal(world_apply(&w, make_packed(COMMAND(voter_goal, .voters = 0)->message)), OUTCOME_REFUSED);
+    assert_int_equal(world_apply(&w, make_packed(COMMAND(voter_goal, .voters = 3)->message)), OUTCOME_OK);
+    assert_int_equal(pin(&w, false, NULL), OUTCOME_OK);
+    assert_true(!state_member(w.state, 1)->pinned && state_voter_goal(w.state).voters == 3);
+    assert_int_equal(pin(&w, true, NULL), OUTCOME_OK);
+    assert_int_equal(state_voter_goal(w.state).voters, 4);
+    state_begin_members(w.state, keep_all, NULL, 0);
+    assert_int_equal(state_voter_goal(w.state).voters, 0);
+    world_close(&w);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_pin_raises_a_stored_goal_and_a_restore_forgets_the_goal),
         cmocka_unit_test(only_a_master_that_the_leader_demoted_becomes_a_standby),
         cmocka_unit_test(a_token_admits_one_master_who_may_ask_again_until_it_votes),
         cmocka_unit_test(tokens_are_bounded_and_end_with_their_incarnation),

@@ -4,6 +4,7 @@
 #include "base/domain_name.h"
 #include "cli/cluster/doctor.h"
 #include "net/address.h"
+#include "scheduler/state/voter_goal.h"
 
 static bool is_declared(const char *zone) {
     return zone && *zone && strcmp(zone, DOMAIN_UNNAMED) != 0;
@@ -42,6 +43,17 @@ static size_t count_of(const char *const *zones, size_t count, const char *zone)
     return found;
 }
 
+static const char *spread_advice(const struct survey *s) {
+    bool is_automatic = s->status->level >= VOTER_GOAL_LEVEL && s->config && s->config->voter_replace_ms > 0;
+    for (size_t i = 0; i < s->masters; i++)
+        is_automatic = is_automatic && is_declared(s->nodes[i].member->zone) && !s->nodes[i].member->pinned;
+    if (is_automatic)
+        return "spread the voters across three zones: restore a master in another zone, or add one with conclave join; "
+               "it gets a vote after it has been healthy for voter_replace_ms";
+    return "spread the voters across three zones: add a master in another zone with conclave join, then demote a "
+           "master in this zone with conclave members demote";
+}
+
 void doctor_zones(const struct survey *s, struct findings *f) {
     const char *zones[MASTERS_MAX];
     size_t voters = 0, known = 0;
@@ -56,9 +68,7 @@ void doctor_zones(const struct survey *s, struct findings *f) {
     for (size_t i = 0; i < known; i++) {
         size_t count = count_of(zones, known, zones[i]);
         if (count_of(zones, i, zones[i]) > 0 || voters - count > voters / 2) continue;
-        findings_add(f, VERDICT_NOTE,
-                     "spread the voters across three zones: add a master in another zone with conclave join, then "
-                     "demote a master in this zone with conclave members demote",
+        findings_add(f, VERDICT_NOTE, spread_advice(s),
                      "zone %s has %zu of the %zu voting masters, so the cluster would lose quorum if the zone failed",
                      zones[i], count, voters);
     }

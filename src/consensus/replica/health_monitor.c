@@ -181,8 +181,11 @@ void health_monitor_judge(struct health_monitor *m, struct masters_health *ret) 
         struct monitored_member *member = monitored[i];
         if (ret->masters[i].works) {
             member->failing_since_ms = 0;
+            if (member->working_since_ms == 0) member->working_since_ms = now_ms;
+            ret->masters[i].working_ms = now_ms - member->working_since_ms;
             continue;
         }
+        member->working_since_ms = 0;
         if (member->failing_since_ms == 0) member->failing_since_ms = now_ms;
         ret->masters[i].failing_ms = now_ms - member->failing_since_ms;
     }

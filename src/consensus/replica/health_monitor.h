@@ -17,7 +17,7 @@ struct monitored_member {
     unsigned hellos;   /* since the link last worked */
     uint64_t hello_ms; /* when the latest one arrived */
     uint64_t ping_ms;  /* when the latest PING of this process arrived; 0: none has */
-    uint64_t failing_since_ms;
+    uint64_t failing_since_ms, working_since_ms;
     enum master_link_state link; /* as seen from this end */
     struct stability link_stability, disk_stability;
     struct catch_up catch_up;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "scheduler/apply/apply.h"
+#include "scheduler/state/voter_goal.h"
 
 static bool address_fits(const char *text) {
     size_t len = text ? strnlen(text, STATE_ADDRESS_MAX + 1) : 0;
@@ -44,33 +45,59 @@ enum outcome_code apply_member_remove(struct apply *a, const Conclave__Log__Memb
     return changed ? OUTCOME_OK : OUTCOME_NO_CHANGE;
 }
 
-/* An initial master has no record until it is first replaced. Records are sorted by id. */
-static void record_insert(struct state *state, const Conclave__Log__MemberReplace *c) {
-    member_put(state, c->id, c->peer, c->http, c->link);
+/* An initial master has no record until the leader demotes it or an operator promotes it. Records are sorted by id. */
+static enum outcome_code record_ensure(struct apply *a, uint64_t id, const char *peer, const char *http,
+                                       const char *link) {
+    struct state *state = a->state;
+    if (state_member(state, id)) return OUTCOME_OK;
+    if (!address_fits(peer) || !address_fits(http) || !address_fits(link))
+        return apply_refuse(a, "A master address must be 1 to %d bytes long", STATE_ADDRESS_MAX);
+    if (state->member_count == STATE_MEMBERS_MAX)
+        return apply_refuse(a, "The limit of %d master records has been reached", STATE_MEMBERS_MAX);
+    member_put(state, id, peer, http, link);
     uint32_t at = state->member_count - 1;
     const struct member_record added = state->members[at];
-    for (; at > 0 && state->members[at - 1].id > c->id; at--)
+    for (; at > 0 && state->members[at - 1].id > id; at--)
         state->members[at] = state->members[at - 1];
     state->members[at] = added;
-    if (c->id > state->member_last) state->member_last = c->id;
+    if (id > state->member_last) state->member_last = id;
+    return OUTCOME_OK;
 }
 
 enum outcome_code apply_member_replace(struct apply *a, const Conclave__Log__MemberReplace *c) {
     struct state *state = a->state;
     bool begins = c->step == MEMBER_REPLACE_STEP(BEGIN);
     if (c->id == 0 || c->id > STATE_MEMBER_ID_MAX) return apply_refuse(a, "Invalid master ID");
-    if (begins && !state_member(state, c->id)) {
-        if (!address_fits(c->peer) || !address_fits(c->http) || !address_fits(c->link))
-            return apply_refuse(a, "A master address must be 1 to %d bytes long", STATE_ADDRESS_MAX);
-        if (state->member_count == STATE_MEMBERS_MAX)
-            return apply_refuse(a, "The limit of %d master records has been reached", STATE_MEMBERS_MAX);
-        record_insert(state, c);
-    }
+    enum outcome_code code = begins ? record_ensure(a, c->id, c->peer, c->http, c->link) : OUTCOME_OK;
+    if (code != OUTCOME_OK) return code;
     const struct member_record *found = state_member(state, c->id);
     if (!found || found->demoting == begins) return OUTCOME_NO_CHANGE;
     struct member_record *member = &state->members[found - state->members];
     member->demoting = begins;
     member->awaits_vote = c->step == MEMBER_REPLACE_STEP(DEMOTED);
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_member_pin(struct apply *a, const Conclave__Log__MemberPin *c) {
+    struct state *state = a->state;
+    if (c->id == 0 || c->id > STATE_MEMBER_ID_MAX) return apply_refuse(a, "Invalid master ID");
+    if (c->voters > STATE_MEMBERS_MAX) return apply_refuse(a, "Invalid number of voters");
+    enum outcome_code code = c->pinned ? record_ensure(a, c->id, c->peer, c->http, c->link) : OUTCOME_OK;
+    if (code != OUTCOME_OK) return code;
+    const struct member_record *found = state_member(state, c->id);
+    if (!found) return OUTCOME_NO_CHANGE;
+    state->members[found - state->members].pinned = c->pinned;
+    if (c->voters > 0 && state->goal_voters > 0) state->goal_voters = c->voters;
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_voter_goal(struct apply *a, const Conclave__Log__VoterGoal *c) {
+    const struct voter_goal goal = {
+        .voters = c->voters, .masters = c->masters, .spread = c->spread, .standby = c->standby};
+    if (goal.voters == 0 || goal.voters > STATE_MEMBERS_MAX || goal.spread > VOTERS_SPREAD_LOST)
+        return apply_refuse(a, "Invalid voter goal");
+    if (voter_goals_equal(goal, state_voter_goal(a->state))) return OUTCOME_NO_CHANGE;
+    voter_goal_put(a->state, goal);
     return OUTCOME_OK;
 }
 

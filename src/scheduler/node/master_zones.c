@@ -44,3 +44,9 @@ const char *master_zone(const struct leader *lead, uint64_t id) {
         if (lead->zones->peers[i].id == id) name = lead->zones->peers[i].name;
     return strcmp(name, DOMAIN_UNNAMED) != 0 ? name : "";
 }
+
+bool master_zone_is_reported(const struct leader *lead, uint64_t id) {
+    for (unsigned i = 0; lead->zones && i < REPLICA_MEMBERS_MAX; i++)
+        if (lead->zones->peers[i].id == id) return true;
+    return id == lead->config->replica.node_id;
+}

@@ -19,5 +19,7 @@ void master_zones_tick(struct leader *lead, uint64_t now_ms);
 bool master_zones_receive(struct master_zones *zones, uint64_t id, const uint8_t *data, size_t len);
 /* Returns "" if the master has declared no zone, or its zone is unknown. */
 const char *master_zone(const struct leader *lead, uint64_t id);
+/* Returns whether the master has said which zone it is in, or that it is in none. */
+bool master_zone_is_reported(const struct leader *lead, uint64_t id);
 
 #endif

@@ -6,15 +6,15 @@
 #include <string.h>
 
 #include "base/crc32c.h"
-#include "scheduler/node/keyring.h"
 #include "scheduler/node/master_zones.h"
-#include "scheduler/node/voter_policy.h"
+#include "scheduler/node/voters.h"
 
 #define LOOK_MS  200u   /* between two looks at the configuration */
 #define SWEEP_MS 10000u /* a record without a member belongs to one that is being added, or that never joined */
 
 struct members {
     struct leader *lead;
+    struct voters voters;
     bool changing;      /* a call that changes them is under way */
     uint64_t announced; /* the configuration that agents know */
     uint32_t addresses; /* a checksum of the members' addresses that they know */
@@ -25,6 +25,7 @@ int members_new(struct leader *lead, struct members **ret) {
     struct members *members = calloc(1, sizeof *members);
     if (!members) return ERR_NOMEM;
     members->lead = lead;
+    members->voters = (struct voters){.lead = lead, .members = members};
     *ret = members;
     return 0;
 }
@@ -69,6 +70,8 @@ unsigned members_view(const struct leader *lead, const struct replica_status *st
         const struct member_record *record = state_member(lead->state, peer->id);
         ret[i].id = peer->id;
         ret[i].voter = peer->voter;
+        ret[i].standby = !peer->voter && record && (record->awaits_vote || record->demoting);
+        ret[i].pinned = peer->voter && record && record->pinned;
         (void)snprintf(ret[i].zone, sizeof ret[i].zone, "%s", master_zone(lead, peer->id));
         if (peer->id == status->node_id) {
             text_take(lead->config->http_advertise, ret[i].http);
@@ -136,81 +139,6 @@ static void sweep(struct leader *lead, const struct replica_status *status) {
     }
 }
 
-static void on_role_changed(void *ctx, int status, const char *why) {
-    (void)status, (void)why; /* the replica logs them, and the next look tries again */
-    members_change_end(ctx);
-}
-
-static void on_recorded(void *ctx, int status, const struct outcome *outcome) {
-    (void)status, (void)outcome; /* the next look tries again */
-    members_change_end(ctx);
-}
-
-static struct voter_facts voter_facts_of(const struct leader *lead, const struct replica_status *status, unsigned i) {
-    const struct replica_peer_status *peer = &status->peers[i];
-    const struct member_record *record = state_member(lead->state, peer->id);
-    const struct replica_change promotion = {.type = REPLICA_PROMOTE, .id = peer->id};
-    struct voter_facts facts = {.voter = peer->voter,
-                                .awaits_vote = record && record->awaits_vote,
-                                .demoting = record && record->demoting,
-                                .works = status->health.masters[i].works,
-                                .failing_ms = status->health.masters[i].failing_ms};
-    struct err err;
-    if (status->health.masters[i].fault == MASTER_FAULT_RECOVERING) facts.failing_ms = 0;
-    facts.promotable = facts.awaits_vote && !keyring_owes(lead->keyring, peer->id) &&
-                       replica_change_check(lead->replica, &promotion, &err) == 0;
-    return facts;
-}
-
-static int role_change(struct members *members, enum replica_change_type type, uint64_t id) {
-    const struct replica_change change = {.type = type, .id = id};
-    struct err err;
-    return replica_change(members->lead->replica, &change, on_role_changed, members, &err);
-}
-
-static int step_record(struct members *members, const struct command *command) {
-    return leader_propose(members->lead, NULL, command, on_recorded, members);
-}
-
-static int voter_step_start(struct members *members, const struct replica_status *status, struct voter_step step) {
-    const struct replica_peer_status *peer = &status->peers[step.index];
-    struct member_view views[REPLICA_MEMBERS_MAX];
-    switch (step.action) {
-    case VOTER_BEGIN:
-        (void)members_view(members->lead, status, views);
-        return step_record(members, COMMAND(member_replace, .id = peer->id, .step = MEMBER_REPLACE_STEP(BEGIN),
-                                            .peer = (char *)peer->address, .http = views[step.index].http,
-                                            .link = views[step.index].link));
-    case VOTER_CANCEL:
-        return step_record(members, COMMAND(member_replace, .id = peer->id, .step = MEMBER_REPLACE_STEP(CANCEL)));
-    case VOTER_DEMOTE:
-        return role_change(members, REPLICA_DEMOTE, peer->id);
-    case VOTER_RECORD_DEMOTED:
-        return step_record(members, COMMAND(member_replace, .id = peer->id, .step = MEMBER_REPLACE_STEP(DEMOTED)));
-    case VOTER_PROMOTE:
-        return role_change(members, REPLICA_PROMOTE, peer->id);
-    case VOTER_RECORD_PROMOTED:
-    case VOTER_WAIT:
-        break;
-    }
-    return ERR_INVALID;
-}
-
-static void voters_reconcile(struct members *members, const struct replica_status *status) {
-    struct voter_facts facts[REPLICA_MEMBERS_MAX] = {0};
-    for (unsigned i = 0; i < status->peer_count; i++)
-        facts[i] = voter_facts_of(members->lead, status, i);
-    const struct voter_step step =
-        voter_policy_next(facts, status->peer_count, state_config(members->lead->state)->voter_replace_ms);
-    if (step.action == VOTER_RECORD_PROMOTED) { /* This conflicts with no other change, so it does not block them. */
-        (void)leader_propose(members->lead, NULL, COMMAND(member_promoted, .id = status->peers[step.index].id), NULL,
-                             NULL);
-        return;
-    }
-    if (step.action == VOTER_WAIT || !members_change_begin(members)) return;
-    if (voter_step_start(members, status, step) != 0) members_change_end(members);
-}
-
 static uint32_t addresses_sum(const struct leader *lead, const struct replica_status *status) {
     struct member_view views[REPLICA_MEMBERS_MAX];
     uint32_t sum = 0;
@@ -229,7 +157,7 @@ bool members_tick(struct members *members, uint64_t now_ms) {
     members->addresses = addresses;
     members->announced = status.configuration_index;
     if (others) members->sweep_ms = now_ms + SWEEP_MS;
-    if (status.change_ms < 0 && !members->changing) voters_reconcile(members, &status);
+    if (status.change_ms < 0 && !members->changing) voters_tick(&members->voters, &status, now_ms);
     if (now_ms < members->sweep_ms || status.change_ms >= 0 || members->changing) return others;
     members->sweep_ms = now_ms + SWEEP_MS;
     sweep(members->lead, &status);

@@ -11,6 +11,7 @@ struct member_view {
     uint64_t id;
     char http[REPLICA_ADDRESS_MAX], link[REPLICA_ADDRESS_MAX]; /* HOST:PORT; "": not known */
     bool voter;
+    bool standby, pinned;         /* see voter_policy.h */
     char zone[DOMAIN_NAME_BYTES]; /* "": none, or not known */
 };
 
@@ -38,7 +39,7 @@ bool members_change_begin(struct members *members);
 void members_change_end(struct members *members);
 bool members_changing(const struct members *members);
 
-/* A current leader calls this every tick. It carries out voter_policy.h, and removes the records of
+/* A current leader calls this every tick. It calls voters_tick, and removes the records of
  * masters that never joined. True: the members have changed since the last tick, and agents must hear of it. */
 bool members_tick(struct members *members, uint64_t now_ms);
 

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "scheduler/state/state_private.h"
+#include "scheduler/state/voter_goal.h"
 
 void member_put(struct state *state, uint64_t id, const char *peer, const char *http, const char *link) {
     CHECK(state->member_count < STATE_MEMBERS_MAX);
@@ -49,4 +50,18 @@ const struct member_record *state_member(const struct state *state, uint64_t id)
     for (uint32_t i = 0; i < state->member_count; i++)
         if (state->members[i].id == id) return &state->members[i];
     return NULL;
+}
+
+struct voter_goal state_voter_goal(const struct state *state) {
+    return (struct voter_goal){.voters = state->goal_voters,
+                               .masters = state->goal_masters,
+                               .spread = state->goal_spread,
+                               .standby = state->goal_standby};
+}
+
+void voter_goal_put(struct state *state, struct voter_goal goal) {
+    state->goal_voters = goal.voters;
+    state->goal_masters = goal.masters;
+    state->goal_spread = goal.spread;
+    state->goal_standby = goal.standby;
 }

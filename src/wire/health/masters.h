@@ -49,6 +49,7 @@ struct master_health {
     bool works;
     enum master_fault fault;
     uint64_t failing_ms;                              /* how long it has not worked; 0 if it works */
+    uint64_t working_ms;                              /* how long it has worked without interruption */
     enum master_link_state links[HEALTH_MASTERS_MAX]; /* the worse of the reports from both ends */
 };
 
@@ -59,7 +60,7 @@ struct masters_health {
     unsigned tolerance; /* how many voters can be lost, whichever they are */
 };
 
-/* Sets everything except `failing_ms`, which needs the caller's history. */
+/* Sets everything except `failing_ms` and `working_ms`, which need the caller's history. */
 void masters_health_judge(const struct master_facts *facts, unsigned count, unsigned observer,
                           struct masters_health *ret);
 /* Returns whether the other voters can elect a leader and commit without the masters in `lost_mask` (bit i is
