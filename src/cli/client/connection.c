@@ -2,6 +2,7 @@
 #define CURL_DISABLE_DEPRECATION /* curl 7.76 has CURLOPT_PROTOCOLS, and not its successor */
 #include "cli/client/connection.h"
 
+#include <libgen.h>
 #include <limits.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -9,9 +10,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "net/credential.h"
+#include "net/host_file.h"
 #include "net/tls.h"
 #include "net/tls_identity.h"
 
@@ -19,11 +22,34 @@
 
 static char ca[PATH_MAX], token[CREDENTIAL_NAME_BYTES + CREDENTIAL_SECRET_BYTES], admin_socket[PATH_MAX];
 static char cluster[33];
+static uint8_t socket_cluster[16]; /* of the master that has published admin_socket; zeros if none has */
 static char *ca_pem; /* read on first use */
 static struct connection current = {.ca = ca, .token = token, .socket = admin_socket, .cluster = cluster};
 
 static void text_keep(char *kept, size_t size, const char *text) {
     if (text != kept) (void)snprintf(kept, size, "%s", text ? text : "");
+}
+
+static bool socket_directory_read(struct host_cluster *ret) {
+    char path[sizeof admin_socket];
+    memcpy(path, admin_socket, sizeof path);
+    return *path && host_files_read(dirname(path), ret, &(struct err){0}) == 0 && *ret->socket;
+}
+
+static void socket_cluster_note(void) {
+    struct host_cluster host;
+    memset(socket_cluster, 0, sizeof socket_cluster);
+    if (socket_directory_read(&host) && !strcmp(host.socket, admin_socket))
+        memcpy(socket_cluster, host.cluster_id, sizeof socket_cluster);
+}
+
+/* A restarted master removes the old socket and opens one with a new name. */
+static const char *socket_current(void) {
+    struct host_cluster host;
+    if (access(admin_socket, F_OK) != 0 && socket_directory_read(&host) &&
+        !memcmp(host.cluster_id, socket_cluster, sizeof socket_cluster))
+        text_keep(admin_socket, sizeof admin_socket, host.socket);
+    return admin_socket;
 }
 
 void connection_set(const struct connection *connection) {
@@ -37,6 +63,7 @@ void connection_set(const struct connection *connection) {
     current.direct = connection->direct;
     current.by_login = connection->by_login;
     current.https = !*admin_socket && (connection->https || *ca || *token);
+    socket_cluster_note();
 }
 
 const struct connection *connection_get(void) {
@@ -113,7 +140,7 @@ CURL *connection_open(const char *host_port, const char *path, bool anonymous) {
     curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(easy, CURLOPT_PROXY, "");
     if (anonymous) return easy;
-    if (*admin_socket) curl_easy_setopt(easy, CURLOPT_UNIX_SOCKET_PATH, admin_socket);
+    if (*admin_socket) curl_easy_setopt(easy, CURLOPT_UNIX_SOCKET_PATH, socket_current());
     if (current.https) https_prepare(easy);
     return easy;
 }

@@ -35,11 +35,11 @@ static int report_show(const struct service_client *c, const DrillReport *r) {
     return !strcmp(r->result, "failed") ? EXIT_DEGRADED : 1;
 }
 
-/* Reports a line only when it has changed. `r` is NULL if the masters did not respond. */
+/* Reports a line only when it has changed. */
 static void progress_report(uint64_t number, const DrillReport *r, char last[CELL_BYTES]) {
-    char line[CELL_BYTES] = "waiting for the masters to respond";
-    if (r)
-        (void)cell_printf(line, "%s%s%s", r->phase, r->waiting_for ? ": " : "", r->waiting_for ? r->waiting_for : "");
+    char line[CELL_BYTES];
+
+    (void)cell_printf(line, "%s%s%s", r->phase, r->waiting_for ? ": " : "", r->waiting_for ? r->waiting_for : "");
     if (strcmp(line, last) != 0) stack_report("drill %" PRIu64 ": %s", number, line);
     memcpy(last, line, sizeof line);
 }
@@ -58,7 +58,7 @@ static int drill_follow(struct service_client *c, uint64_t number) {
         if (rc == 0) heard_ms = clock_mono_ms();
         if (finished)
             rc = report_show(c, report);
-        else
+        else if (rc == 0)
             progress_report(number, report, last);
         arena_done(&arena);
         if (finished || rc == ERR_NOT_FOUND || rc == ERR_FORBIDDEN) return rc;
