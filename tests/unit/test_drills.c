@@ -126,6 +126,20 @@ static void a_restarted_master_adopts_the_most_complete_observation(void **unuse
     assert_true(restarted.unobserved_ms == 0 && own.total_ms == 6000);
 }
 
+static void the_worse_measurement_of_a_url_counts_once(void **unused) {
+    Availability holder = {.probed = true}, other = holder;
+    (void)unused;
+    respond(&other, 6000, 6000, 200);
+    availability_take_worse(&holder, &other);
+    respond(&holder, 6250, 26000, 200);
+    assert_int_equal(holder.total_ms, 6000);
+    respond(&other, 6250, 20000, 200);
+    respond(&other, 25000, 26000, 200);
+    availability_take_worse(&other, &holder);
+    availability_take_worse(&holder, &other);
+    assert_true(holder.total_ms == 11000 && other.total_ms == 11000);
+}
+
 static void only_web_and_tcp_urls_without_credentials_are_probed(void **unused) {
     (void)unused;
     assert_true(probe_url_valid("https://shop.example/a@b?c") && probe_url_valid("tcp://[::1]:5432"));
@@ -183,6 +197,7 @@ int main(void) {
         cmocka_unit_test(random_commands_keep_the_invariants_and_the_history_bounded),
         cmocka_unit_test(outages_are_the_gaps_between_usual_responses),
         cmocka_unit_test(a_restarted_master_adopts_the_most_complete_observation),
+        cmocka_unit_test(the_worse_measurement_of_a_url_counts_once),
         cmocka_unit_test(only_web_and_tcp_urls_without_credentials_are_probed),
         cmocka_unit_test(each_way_of_doing_worse_fails_the_drill),
     };

@@ -30,6 +30,16 @@ void availability_response(Availability *a, int64_t now_ms, uint32_t status) {
     if (a->probed && (status < 400 || status == a->usual_status)) availability_up(a, now_ms);
 }
 
+void availability_take_worse(Availability *a, const Availability *other) {
+    if (other->total_ms <= a->total_ms) return;
+    a->total_ms = other->total_ms;
+    a->longest_ms = other->longest_ms;
+    a->from_ms = other->from_ms;
+    a->until_ms = other->until_ms;
+    if (other->until_ms > a->last_up_ms) a->last_up_ms = other->until_ms; /* so that no outage counts twice */
+    if (other->failed_probes > a->failed_probes) a->failed_probes = other->failed_probes;
+}
+
 static uint64_t time_missed(const Observation *o, int64_t now_ms) {
     return now_ms > o->elapsed_ms ? since_fault(now_ms) - since_fault(o->elapsed_ms) : 0;
 }

@@ -17,6 +17,8 @@ void availability_up(Availability *a, int64_t now_ms);
 /* Records a probe's HTTP status. The responses before the fault decide which status counts as a success. */
 void availability_response(Availability *a, int64_t now_ms, uint32_t status);
 bool availability_is_down(const Availability *a, int64_t now_ms);
+/* Takes over the outages that another master has just reported, if they are longer. */
+void availability_take_worse(Availability *a, const Availability *other);
 
 /* Advances over a time without measurements, during which each check is assumed to have kept its state. */
 void observation_skip(Observation *o, int64_t now_ms);

@@ -150,8 +150,9 @@ static void election_follow(struct drills *d, const struct drill *drill) {
 static bool target_is_back(const struct drills *d, const struct drill *drill) {
     struct replica_status r;
     replica_status(d->lead->replica, &r);
-    for (unsigned i = 0; i < r.health.count; i++)
-        if (drill_plan_has_master(d->observer.plan, r.health.masters[i].id) && !r.health.masters[i].works) return false;
+    for (const struct master_health *m = r.health.masters; m < r.health.masters + r.health.count; m++)
+        if (drill_plan_has_master(d->observer.plan, m->id) && !m->works && m->fault != MASTER_FAULT_RECOVERING)
+            return false;
     for (size_t i = 0; i < drill_agent_count(drill); i++)
         if (!agents_here(d->host.parts->agents, drill_agent(drill, i))) return false;
     return true;
@@ -159,14 +160,12 @@ static bool target_is_back(const struct drills *d, const struct drill *drill) {
 
 static const char *recovery_obstacle(const struct drills *d, const Conclave__Drill__Survey *survey,
                                      struct arena *arena) {
-    const Observation *o = &d->observer.observation;
+    const char *down = observer_down_check(&d->observer);
     if (!survey) return "the leader is too busy to check the cluster";
     if (survey->obstacle) return survey->obstacle;
     if (d->run.tasks.doubled) return "a replaced task is still running";
     if (!d->run.progress->injected) return "the target has not confirmed the fault";
-    for (size_t i = 0; i < o->n_checks; i++)
-        if (availability_is_down(o->checks[i], o->elapsed_ms))
-            return drill_text(arena, "%s is down", d->observer.plan->checks[i]->name);
+    if (down) return drill_text(arena, "%s is down", down);
     return drill_masters_obstacle(&d->host, arena);
 }
 

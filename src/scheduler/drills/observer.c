@@ -92,12 +92,32 @@ static bool is_blind(const struct observer *o, const struct drill *drill, int64_
     return !o->lead->current || now_ms < (int64_t)drill->duration_ms;
 }
 
+/* The holder of a floating address reaches it even while nobody else does, so a URL gets the worst measurement. */
+static void urls_compare(struct observer *o, const Observation *other) {
+    if (other->n_checks != o->plan->n_checks || other->elapsed_ms < o->observation.elapsed_ms - BLIND_MIN_MS) return;
+    for (size_t i = 0; i < other->n_checks; i++) {
+        if (o->plan->checks[i]->service || !other->checks[i]->probed) continue;
+        availability_take_worse(o->observation.checks[i], other->checks[i]);
+        if (!availability_is_down(other->checks[i], other->elapsed_ms)) continue;
+        o->down_elsewhere = o->plan->checks[i]->name;
+        o->down_elsewhere_ms = other->elapsed_ms;
+    }
+}
+
+const char *observer_down_check(const struct observer *o) {
+    const int64_t now_ms = o->observation.elapsed_ms;
+    for (size_t i = 0; i < o->plan->n_checks; i++)
+        if (availability_is_down(o->observation.checks[i], now_ms)) return o->plan->checks[i]->name;
+    return now_ms - o->down_elsewhere_ms <= BLIND_MIN_MS ? o->down_elsewhere : NULL;
+}
+
 /* A master learns of the start late, but never early. So the furthest clock of a complete observation is the best. */
 static void observation_take(struct observer *o, const Observation *other) {
     if (!other || other->drill != o->observation.drill || other->elapsed_ms > ELAPSED_MAX_MS) return;
     if (!other->unobserved_ms && other->elapsed_ms > observer_elapsed_ms(o))
         o->origin_ms = (int64_t)clock_mono_ms() - other->elapsed_ms;
     observation_adopt(&o->observation, other);
+    urls_compare(o, other);
 }
 
 static void observation_share(struct observer *o, const struct drill *drill) {

@@ -19,12 +19,16 @@ struct observer { /* starts as {.lead = the leader} */
     bool has_origin;
     int64_t origin_ms; /* the monotonic time at which the fault starts */
     uint64_t begun_ms, send_ms;
+    const char *down_elsewhere; /* a URL that another master cannot reach, as of the following time */
+    int64_t down_elsewhere_ms;
 };
 
 /* Follows the state, and takes one sample of each check. */
 void observer_tick(struct observer *o);
 /* Returns the time since the start of the fault, which is negative before it. */
 int64_t observer_elapsed_ms(const struct observer *o);
+/* Returns the name of a check that is down now, or NULL. */
+const char *observer_down_check(const struct observer *o);
 /* Returns false if the note is of another kind. */
 bool observer_note_take(struct observer *o, const uint8_t *data, size_t len);
 void observer_done(struct observer *o);
