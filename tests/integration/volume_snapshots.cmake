@@ -1,2 +1,3 @@
 conclave_pytest(test_volume_snapshots test_volume_snapshots.py 600)
 conclave_pytest(test_backup_alarms test_backup_alarms.py 600)
+conclave_pytest(test_clock_jump test_clock_jump.py 600)

@@ -197,7 +197,7 @@ static void all_check(struct rig *rig) {
 void rig_tick(struct rig *rig) {
     const struct planner_now now = {.cluster_ms = rig->now_ms,
                                     .mono_ms = rig->now_ms,
-                                    .wall_s = RIG_WALL_S + rig->now_ms / 1000,
+                                    .wall_s = (uint64_t)(RIG_WALL_S + rig->clock_ahead_s) + rig->now_ms / 1000,
                                     .clock_agreed = !rig->clock_wrong};
     make_time(rig->now_ms, now.wall_s * 1000);
     pool_time(rig->pool, rig->now_ms);

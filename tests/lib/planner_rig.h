@@ -19,6 +19,7 @@ struct rig {
     struct pool *pool;
     struct batch_queue *queue; /* batch_rig.h runs its tasks */
     uint64_t now_ms;
+    int64_t clock_ahead_s; /* unnoticed, as on a single master */
     bool clock_wrong;
     uint32_t silent;                /* an agent that has no link; 0: none. The pool hears of it at the next tick */
     uint32_t dead;                  /* an agent that is not heard, although its link is still open; 0: none */

@@ -131,8 +131,11 @@ static struct made random_wish(struct draw *draw, const struct state *state, cha
     return kind == 9 ? MAKE(job_trigger, .name = name) : random_put(draw, name, state_config(state)->level);
 }
 
-static struct made random_run(struct draw *draw, const struct service *job) {
+static struct made random_run(struct draw *draw, const struct service *job, uint32_t level) {
     char label[SLOT_LABEL_MAX + 1];
+    if (level >= JOB_REWIND_LEVEL && job->due_after && below(draw, 4) == 0)
+        return MAKE(job_rewind, .name = job->name, .revision = job->revision, .if_due_after = job->due_after,
+                    .due_after = job->due_after - below(draw, 2), .next_due = job->due_after);
     uint64_t missed = below(draw, 3), due = (job->next_due ? job->next_due : job->due_after) + missed;
     (void)snprintf(label, sizeof label, "%u", (unsigned)due);
     return MAKE(job_run, .name = job->name, .revision = job->revision, .due = job->next_due, .due_after = due,
@@ -276,7 +279,7 @@ struct made service_random(struct draw *draw, const struct state *state) {
     char *name = ONE_OF(names);
     const struct service *service = state_service_by_name(state, name);
     if (!service || below(draw, 24) == 0) return random_wish(draw, state, name);
-    if (service->job && below(draw, 10) == 0) return random_run(draw, service);
+    if (service->job && below(draw, 10) == 0) return random_run(draw, service, state_config(state)->level);
     enum step step = service_step(state, service, state_cluster_ms(state));
     if (service->slot_count == 0 || (step != STEP_none && below(draw, 2))) return make_step(service, NULL, step);
     return random_for_slot(draw, state, service);

@@ -561,6 +561,36 @@ static void only_the_latest_missed_run_is_made_up_and_none_after_a_restore(void 
     assert_true(web()->slot_count == 2 && nth(2)->result == SLOT_LOST && nth(2)->attempt == 0);
 }
 
+static void clock_set(int64_t ahead_s, uint64_t for_ms) {
+    rig.clock_ahead_s = ahead_s;
+    rig_run(&rig, for_ms);
+}
+
+static void a_job_resumes_after_the_clock_was_ahead(void **unused) {
+    (void)unused;
+    static const int64_t jumps_s[] = {300, 3600, 400000000};
+    put(1, JOB("true", ""), 500);
+    for (size_t i = 0; i < sizeof jumps_s / sizeof *jumps_s; i++) {
+        clock_set(jumps_s[i], 15000);
+        clock_set(2 * jumps_s[i], 15000);
+        assert_true(service_slot_last(web())->late);
+        clock_set(0, 30000);
+        assert_int_equal(service_slot_last(web())->due, RIG_WALL_S + 60 * (i + 1));
+    }
+}
+
+static void a_clock_that_is_behind_repeats_no_run(void **unused) {
+    (void)unused;
+    put(1, JOB("true", ""), 600500);
+    clock_set(-86400, 15000);
+    clock_set(0, 15000);
+    assert_int_equal(service_slot_last(web())->index, 10);
+    clock_set(-300, 300000);
+    assert_int_equal(service_slot_last(web())->index, 10);
+    rig_run(&rig, 60000);
+    assert_int_equal(service_slot_last(web())->index, 11);
+}
+
 static void a_run_that_overlaps_is_skipped_or_queued_or_replaces(void **unused) {
     (void)unused;
     put(1, JOB("v1", ""), 120000);
@@ -699,6 +729,8 @@ int main(void) {
         TEST(an_update_mends_a_run_that_finds_no_machine),
         TEST(each_due_time_runs_once_and_the_last_runs_are_kept),
         TEST(only_the_latest_missed_run_is_made_up_and_none_after_a_restore),
+        TEST(a_job_resumes_after_the_clock_was_ahead),
+        TEST(a_clock_that_is_behind_repeats_no_run),
         TEST(a_run_that_overlaps_is_skipped_or_queued_or_replaces),
         TEST(a_run_that_succeeds_while_it_is_cut_off_is_not_repeated),
         TEST(an_unreachable_run_is_given_up_for_the_next_one),

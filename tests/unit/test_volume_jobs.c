@@ -39,6 +39,7 @@ static Conclave__PointLink__Progress progress[AGENTS + 1]; /* each agent works o
 static const struct agent *dead;
 static uint64_t job_last;
 static bool failing, skips_snapshot;
+static uint64_t agent_clock_ms; /* at the start of the test */
 static char *role;
 
 static const struct state *state(void) {
@@ -162,7 +163,7 @@ static void point_report(const struct agent *agent, Conclave__Points__Point p) {
     p.role = role;
     p.volume = data()->name;
     p.mark = (ProtobufCBinaryData){16, (uint8_t *)(uintptr_t)data()->mark};
-    p.wall_ms = rig.now_ms;
+    p.wall_ms = agent_clock_ms + rig.now_ms;
     p.bytes = POINT_BYTES;
     p.has_mark = p.has_job = p.has_bytes = true;
     (void)DO(point_inventory, .agent = agent->number, .registered = agent->registered, .found = &list, .n_found = 1);
@@ -521,6 +522,17 @@ static void turning_the_trash_off_destroys_no_entry(void **unused) {
     assert_true(trashed->removing && state_point(state(), daily)->removing && !state_point(state(), manual)->removing);
 }
 
+static void a_snapshot_dated_in_the_future_does_not_stay_the_newest(void **unused) {
+    (void)unused;
+    deploy(LOCAL, "1");
+    agent_clock_ms = RIG_WALL_S * UINT64_C(1100);
+    uint64_t misdated = snapshot(POINT_CAUSE(MANUAL));
+    agent_clock_ms = RIG_WALL_S * UINT64_C(1000);
+    uint64_t fresh = snapshot(POINT_CAUSE(MANUAL));
+    agent_clock_ms = 0;
+    assert_true(point_is_newer(state_point(state(), fresh), state_point(state(), misdated)));
+}
+
 static void only_good_snapshots_push_out_older_ones(void **unused) {
     (void)unused;
     deploy(LOCAL, "1");
@@ -718,6 +730,7 @@ int main(void) {
         TEST(a_purge_reaches_the_snapshots_and_an_offline_secondary),
         TEST(purging_what_a_move_left_behind_keeps_the_snapshots),
         TEST(turning_the_trash_off_destroys_no_entry),
+        TEST(a_snapshot_dated_in_the_future_does_not_stay_the_newest),
         TEST(only_good_snapshots_push_out_older_ones),
         TEST(a_full_disk_limit_rejects_snapshots_but_not_restarts_or_restores),
         TEST(a_rollback_with_data_can_be_undone_and_the_migration_deployed_again),

@@ -5,6 +5,9 @@
 
 #include "base/check.h"
 #include "services/spec/calendar.h"
+#include "scheduler/state/wall_time.h"
+
+#define CLOCK_CORRECTION_S (UINT64_C(3) * HOUR_S) /* cron also accepts a larger change as a correction */
 
 static void label_write(uint64_t due_s, char ret[SLOT_LABEL_MAX + 1]) {
     struct date date = calendar_date((int64_t)(due_s / DAY_S));
@@ -31,7 +34,16 @@ bool job_clock(const struct service *job, const struct cron *cron, const struct 
         c->missed++;
     c->has_missed = c->missed > 0;
     c->has_late = c->late = c->missed > 0 || wall_s - c->due_after > JOB_LATE_S;
+    /* The clock was behind and has returned to where it was. That due time has had its run. */
+    if (c->late && c->due_after <= job->rewound_from && job->rewound_from < c->next_due) return true;
     label_write(c->due_after, ret->label);
     c->label = ret->label;
     return true;
+}
+
+/* After a small step back that undoes no jump, the job waits, because it has already run at those times. */
+bool job_needs_rewind(const struct service *job, uint64_t wall_s) {
+    if (job->due_after <= wall_s + WALL_SKEW_MS / 1000) return false;
+    bool undoes_jump = job->gap_from <= wall_s && wall_s < job->gap_until;
+    return undoes_jump || job->due_after - wall_s > CLOCK_CORRECTION_S;
 }

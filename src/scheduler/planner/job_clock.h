@@ -18,4 +18,7 @@ struct job_due { /* points into itself, so it must not be moved */
 bool job_clock(const struct service *job, const struct cron *cron, const struct zone *zone, uint64_t wall_s,
                struct job_due *ret);
 
+/* Returns whether the job's schedule was advanced by a clock that has since been corrected. */
+bool job_needs_rewind(const struct service *job, uint64_t wall_s);
+
 #endif

@@ -14,7 +14,7 @@
 static bool snapshot_is_late(const struct state *state, const struct volume *v, uint64_t wall_ms) {
     if (!volume_has_data(v) || !volume_protection(state, v)) return false;
     const struct volume_job *job = volume_snapshot_job(state, v);
-    return wall_ms > time_add(job ? job->created_wall_ms : volume_snapshot_due_ms(state, v), SNAPSHOT_LATE_MS);
+    return wall_ms > time_add(job ? job->created_wall_ms : volume_snapshot_due_ms(state, v, wall_ms), SNAPSHOT_LATE_MS);
 }
 
 static void failure_alarm(const struct state *state, const struct volume *v, const char *error, struct alarms *ret) {

@@ -5,6 +5,7 @@
 #include "scheduler/apply/points/apply_points.h"
 #include "scheduler/apply/volumes/apply_volumes.h"
 #include "scheduler/state/backups/backups.h"
+#include "scheduler/state/wall_time.h"
 
 enum outcome_code data_obstacle_refuse(struct apply *a, const struct data_obstacle *obstacle) {
     (void)apply_refuse(a, "%s", obstacle->text);
@@ -34,12 +35,13 @@ static void job_settle(struct apply *a, struct volume_job *job) {
 }
 
 /* A scheduled snapshot replaces any earlier one that still awaits its upload. */
-static void upload_queue(struct volume *volume, const struct volume_job_item *item) {
+static void upload_queue(struct volume *volume, const struct volume_job *job, const struct volume_job_item *item) {
     if (!item->done) {
         volume->failed_run = volume->snapshot_run;
         return;
     }
     volume->upload_point = item->point;
+    volume->upload_job = job->id;
     volume->upload_run = volume->snapshot_run;
     volume->backup_retry_ms = 0;
 }
@@ -49,7 +51,7 @@ static void result_record(struct state *state, const struct volume_job *job, con
     const struct volume *found = state_volume(state, item->volume);
     if (!found || job->cause == POINT_CAUSE(EXPORT)) return;
     if (job->cause == POINT_CAUSE(SCHEDULE) && state_backup_target(state))
-        upload_queue(volume_change(state, found), item);
+        upload_queue(volume_change(state, found), job, item);
     if (item->done ? !*found->snapshot_error : !volume_protection(state, found)) return;
     struct volume *volume = volume_change(state, found);
     text_set(&volume->snapshot_error, item->error);
@@ -67,6 +69,15 @@ void snapshot_item_fail(struct apply *a, struct volume_job *job, uint32_t i, con
     job_settle(a, job);
 }
 
+/* A point that was dated by a clock that was ahead would remain the newest, and so the default of a restore, until that
+ * date. Its data is older than the snapshot that has just been taken. */
+static void future_points_redate(struct apply *a, const struct volume *volume, const struct point *fresh) {
+    if (!volume || fresh->wall_ms <= volume->created_wall_ms) return; /* now the clock is behind */
+    for (const struct point *p = NULL; (p = point_of_name_after(a->state, fresh->role, fresh->name, p));)
+        if (uuid_same(p->mark, fresh->mark) && p->wall_ms > fresh->wall_ms && wall_is_in_future(p->wall_ms, a->wall_ms))
+            point_change(a->state, p)->wall_ms = fresh->wall_ms - 1;
+}
+
 void snapshot_found(struct apply *a, const struct point *point) {
     const struct volume_job *job = state_volume_job_by_id(a->state, point->job);
     for (uint32_t i = 0; job && job->phase == VOLUME_JOB_CAPTURING && i < job->item_count; i++) {
@@ -77,6 +88,7 @@ void snapshot_found(struct apply *a, const struct point *point) {
         item->done = true;
         item->wall_ms = point->wall_ms;
         item->bytes = point->bytes;
+        future_points_redate(a, state_volume(a->state, item->volume), point);
         result_record(a->state, job, item);
         job_settle(a, volume_job_change(a->state, job));
     }

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The runs of jobs. Only the leader knows clocks and time zones. Apply sees to it that due times only move forward, so
- * none gets two runs, whoever leads (invariant due_runs_once). */
+ * none gets two runs, whoever leads (invariant due_runs_once). The only exception is an explicit JobRewind. */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "scheduler/apply/services/apply_services.h"
+
+#define GAP_MERGE_S 600
 
 static void runs_cancel(struct state *state, const struct service *job) {
     for (const struct slot *found = NULL; (found = service_slot_after(job, found));) {
@@ -46,6 +48,16 @@ void job_run_now(struct apply *a, const struct service *job) {
     text_set(&run->label, label);
 }
 
+/* A clock that jumps ahead leaves a gap in the runs. If the clock later shows a time in that gap, the jump was a
+ * mistake. Several jumps in a row count as one. */
+static void gap_record(struct service *job, const Conclave__Log__JobRun *c) {
+    bool is_rescheduled = job->next_due == 0 && job->due_after != 0;
+    bool has_missed_runs = c->label && c->missed;
+    if (!has_missed_runs && !is_rescheduled) return;
+    if (!job->gap_until || job->due_after > time_add(job->gap_until, GAP_MERGE_S)) job->gap_from = job->due_after;
+    job->gap_until = c->due_after;
+}
+
 enum outcome_code apply_job_run(struct apply *a, const Conclave__Log__JobRun *c) {
     const struct service *job = state_service_by_name(a->state, c->name);
     if (!job || !job->job || job->stopped || job->revision != c->revision || job->next_due != c->due)
@@ -65,6 +77,21 @@ enum outcome_code apply_job_run(struct apply *a, const Conclave__Log__JobRun *c)
     }
     struct service *changed = service_change(a->state, job->number);
     if (job->unknown_from && !job->unknown_until) changed->unknown_until = c->due_after;
+    if (state_config(a->state)->level >= JOB_REWIND_LEVEL) gap_record(changed, c);
+    changed->due_after = c->due_after;
+    changed->next_due = c->next_due;
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_job_rewind(struct apply *a, const Conclave__Log__JobRewind *c) {
+    const struct service *job = state_service_by_name(a->state, c->name);
+    if (!job || !job->job || job->stopped || job->revision != c->revision || job->due_after != c->if_due_after)
+        return OUTCOME_NO_CHANGE;
+    if (c->due_after >= job->due_after || c->next_due <= c->due_after)
+        return apply_refuse(a, "A job's schedule can only be reset to an earlier time");
+    struct service *changed = service_change(a->state, job->number);
+    changed->rewound_from = job->due_after;
+    changed->gap_from = changed->gap_until = 0;
     changed->due_after = c->due_after;
     changed->next_due = c->next_due;
     return OUTCOME_OK;

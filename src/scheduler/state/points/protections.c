@@ -10,6 +10,7 @@
 #include "scheduler/state/volumes/volume_change.h"
 #include "services/spec/calendar.h"
 #include "services/spec/cron.h"
+#include "scheduler/state/wall_time.h"
 
 #define QUICK_RETRIES  3
 #define QUICK_RETRY_MS 60000
@@ -59,10 +60,11 @@ bool state_protects_volumes(const struct state *state) {
     return slab_count(&state->protections) || state_backup_target(state);
 }
 
-/* A cache has neither a claim nor a mark, and only one-off jobs claim a temporary volume. */
-static bool is_protected_by_default(const struct volume *v) {
-    if (v->claim_count) return volume_has_lasting_claim(v);
-    return volume_persistent(v) || v->made == VOLUME_MARKED;
+/* Only a directory that has neither a claim nor a mark can be a cache, or a leftover on an ephemeral machine. */
+static bool is_protected_by_default(const struct state *state, const struct volume *v) {
+    if (volume_relied_on(v) || v->made == VOLUME_MARKED) return true;
+    const struct agent *agent = volume_agent(state, v);
+    return !v->cache && agent && !agent->ephemeral;
 }
 
 const struct protection *volume_protection(const struct state *state, const struct volume *v) {
@@ -70,7 +72,7 @@ const struct protection *volume_protection(const struct state *state, const stru
     const struct protection *p = setting_find(state, (struct key){v->role, v->name, volume_stack_name(v)});
     if (p) return p->enabled ? p : NULL;
     const struct backup_target *target = state_backup_target(state);
-    return target && is_protected_by_default(v) ? &target->protection : NULL;
+    return target && is_protected_by_default(state, v) ? &target->protection : NULL;
 }
 
 uint32_t snapshot_keep(const struct state *state, const struct point *snapshot) {
@@ -102,7 +104,7 @@ static bool upload_is_lost(const struct state *state, const struct volume *v) {
     return v->upload_point && (!point || !uuid_same(point->home, v->home));
 }
 
-uint64_t volume_snapshot_due_ms(const struct state *state, const struct volume *v) {
+uint64_t volume_snapshot_due_ms(const struct state *state, const struct volume *v, uint64_t wall_ms) {
     const struct protection *p = volume_protection(state, v);
     if (!p) return UINT64_MAX;
     const struct backup_target *target = backups_suspension(state) ? NULL : state_backup_target(state);
@@ -111,7 +113,8 @@ uint64_t volume_snapshot_due_ms(const struct state *state, const struct volume *
      * job or a framework may still change the data. */
     if (!target && !v->holders && v->scheduled_wall_ms && !*v->snapshot_error) return UINT64_MAX;
     uint64_t after_ms = v->scheduled_wall_ms ? v->scheduled_wall_ms : v->created_wall_ms;
-    if (p->since_wall_ms > after_ms) after_ms = p->since_wall_ms;
+    if (wall_is_in_future(after_ms, wall_ms)) return wall_ms;
+    after_ms = wall_latest(after_ms, p->since_wall_ms, wall_ms);
     uint64_t due_ms = protection_next_ms(state, p, after_ms);
     if (target && upload_is_lost(state, v) && due_ms - after_ms > SLOW_RETRY_MS) due_ms = after_ms + SLOW_RETRY_MS;
     uint64_t retry_ms = time_add(after_ms, v->snapshot_failures <= QUICK_RETRIES ? QUICK_RETRY_MS : SLOW_RETRY_MS);

@@ -30,7 +30,7 @@ uint32_t snapshot_keep(const struct state *state, const struct point *snapshot);
 /* Returns why the last snapshot of a protected volume failed, or NULL. */
 const char *volume_snapshot_error(const struct state *state, const struct volume *volume);
 /* Returns the wall time at which the next scheduled snapshot or retry is due, or UINT64_MAX. */
-uint64_t volume_snapshot_due_ms(const struct state *state, const struct volume *volume);
+uint64_t volume_snapshot_due_ms(const struct state *state, const struct volume *volume, uint64_t wall_ms);
 /* ERR_INVALID, with a message for the user. */
 int protection_check(const Conclave__Log__Protection *protection, struct err *err);
 

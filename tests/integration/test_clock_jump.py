@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The clock of the only master is ahead for a few seconds. Schedules resume when it is corrected."""
+
+import os
+import time
+
+import faketime
+from backup_targets import Directory, fast_restic
+from marks import needs_root
+from testbed import ANY, Testbed, isolate, until
+
+pytestmark = needs_root
+AHEAD_S = 20 * 86400
+
+
+def is_future(wall_ms):
+    return wall_ms / 1000 > time.time() + AHEAD_S / 2
+
+
+def cluster_backup_ms(bed):
+    return bed.json("backup", "status", status=ANY)["target"].get("backup_wall_ms", 0)
+
+
+def test_a_job_resumes():
+    bed = Testbed(isolate("test_clock_jump_job") / "c")
+    [master] = bed.masters
+    faketime.clock_fake(master, 0)
+    with bed:
+        bed.cli("job", "run", "--name", "tick", "--cron", "*/2 * * * * *", "true")
+        faketime.clock_set(master, AHEAD_S)
+        until("a run starts early", lambda: is_future(bed.json("job", "ls")[0].get("next_due_wall_ms", 0)))
+        faketime.clock_set(master, 0)
+        until("the job runs again", lambda: "has a new run" in bed.text("events").partition("job tick resumes at")[2])
+        assert not is_future(bed.json("job", "ls")[0]["next_due_wall_ms"])
+
+
+def test_snapshots_and_backups_resume(monkeypatch):
+    where = isolate("test_clock_jump_backup")
+    monkeypatch.setenv("PATH", str(fast_restic(where / "restic")), prepend=os.pathsep)
+    bed = Testbed(where / "c")
+    [master] = bed.masters
+    faketime.clock_fake(master, 0)
+    with bed:
+        bed.cli("run", "--name", "db", "--volume", "rows:/mnt", "sleep 900")
+        bed.cli("backup", "setup", Directory(where / "storage").url)
+        faketime.clock_set(master, AHEAD_S)
+        until("an early backup", lambda: is_future(cluster_backup_ms(bed)))
+        bed.cli("backup", "run")
+        faketime.clock_set(master, 0)
+        until("the snapshot is repeated", lambda: "snapshot of volume rows dated" in bed.text("events"))
+        until("the backup is repeated", lambda: "backup of the cluster dated" in bed.text("events"))
+        until("the volume is uploaded", lambda: "rows was created." in bed.text("events").partition("rows dated")[2])
+        assert not is_future(cluster_backup_ms(bed))
