@@ -37,12 +37,19 @@ def hello(agent, agent_id: str) -> bytes:
                     17: enum_of("conclave/link.proto", "enum Protocol")["CURRENT"]})
 
 
+def crc_of_byte(crc: int) -> int:
+    for _ in range(8):
+        crc = crc >> 1 ^ 0x82f63b78 * (crc & 1)
+    return crc
+
+
+CRC_TABLE = [crc_of_byte(byte) for byte in range(256)]
+
+
 def crc32c(data: bytes) -> int:
     crc = 0xffffffff
     for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ 0x82f63b78 * (crc & 1)
+        crc = crc >> 8 ^ CRC_TABLE[crc & 255 ^ byte]
     return crc ^ 0xffffffff
 
 

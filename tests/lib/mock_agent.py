@@ -59,6 +59,9 @@ def healthy_evidence() -> bytes:
 
 
 class MockAgent:
+    capabilities = ("KEEPS_VOLUMES", "PINS_IMAGES", "RUNS_STACKS", "CONFINES", "JOINS_NETWORKS", "HOLDS_LEASES")
+    order_frames = ("VOLUME_ORDERS",)
+
     def __init__(self, number: int, master: str, view: bytes = b"", zone: str = ""):
         self.name, self._number, self._master, self._view, self._zone = f"a{number}", number, master, view, zone
         self._side = (0, UP_TO_DATE, 0)
@@ -71,9 +74,8 @@ class MockAgent:
         self._master = master or self._master
         host = f"{self._master.rpartition('.')[0]}.{20 + self._number}"
         resources = message({1: {1: "cpus", 2: 4000}}) + message({1: {1: "mem", 2: 4000000}})
-        abilities = ("KEEPS_VOLUMES", "PINS_IMAGES", "RUNS_STACKS", "CONFINES", "JOINS_NETWORKS", "HOLDS_LEASES")
         hello = {1: uuid_of(self._number), 4: self.name, 5: f"{host}:5051", 6: resources, 7: {1: self.name}, 8: "0"}
-        hello |= {11: bytes(16), 17: PROTOCOL, 19: sum(CAPABILITY[name] for name in abilities)}
+        hello |= {11: bytes(16), 17: PROTOCOL, 19: sum(CAPABILITY[name] for name in self.capabilities)}
         hello |= {230: "default", 231: self._zone} if self._zone else {}
         self._link = Link(self._master, LINK, context).send(LINK_FRAMES["HELLO"], message(hello))
         assert self._link.answer("WELCOME", "REFUSED") == "WELCOME", self._link.payload
@@ -115,13 +117,16 @@ class MockAgent:
             self._view, self._verified, self._repaired = wanted
             self._send_volumes()
 
+    def _take_orders(self, _frame: str, payload: bytes) -> None:
+        if order := fields_of(payload).get(540):
+            self._follow(fields_of(order))
+
     def _serve(self) -> None:
-        while (frame := self._link.answer("PING", "VOLUME_ORDERS", "TASK_LIST_WANTED")) != "closed":
-            fields = fields_of(self._link.payload)
+        while (frame := self._link.answer("PING", "TASK_LIST_WANTED", *self.order_frames)) != "closed":
             with self._lock:
                 if frame == "PING":
-                    self._link.send(LINK_FRAMES["PONG"], message({1: fields[1]}))
+                    self._link.send(LINK_FRAMES["PONG"], message({1: fields_of(self._link.payload)[1]}))
                 elif frame == "TASK_LIST_WANTED":
                     self._link.send(LINK_FRAMES["TASK_LIST"])
-                elif 540 in fields:
-                    self._follow(fields_of(fields[540]))
+                else:
+                    self._take_orders(frame, self._link.payload)

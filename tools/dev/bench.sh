@@ -9,11 +9,14 @@ bash tools/dev/deps.sh build unit bench
 case ${1:-} in # The load programs are built with the tests.
 batch | output | nomad | swarm) ;;
 pause) bash tools/dev/deps.sh integration ;;
+backup) bash tools/dev/deps.sh integration containers hosts ;;
 headline) build_preset dev commit_load ;;
 *) build_preset dev ;;
 esac
 CONCLAVE_BIN=$(realpath --no-symlinks "${CONCLAVE_BIN:-build/conclave}")
 export CONCLAVE_BIN CONCLAVE_COMMIT_LOAD=$CONCLAVE_TOP/build/dev/tests/bench/commit_load
 export PYTHONDONTWRITEBYTECODE=1
-[ "${1:-}" != pause ] || exec python3 tests/bench/pause.py "${@:2}"
+case ${1:-} in
+pause | backup) exec python3 "tests/bench/$1.py" "${@:2}" ;;
+esac
 exec python3 tests/bench/bench.py "$@"
