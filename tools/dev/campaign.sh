@@ -14,13 +14,13 @@ if [[ ${1:-} == convert ]]; then # once, before the parts run in namespaces of t
     bash tools/dev/release.sh 5b80e55 >/dev/null
 fi
 if [[ ${1:-} == product || ${1:-} == product-mutants ]]; then
-    bash tools/dev/deps.sh build releases
+    bash tools/dev/deps.sh build releases integration
     exec bash tools/dev/fixed_path.sh /usr/bin/python3 -B "tests/campaigns/product/$script" "${@:2}"
 fi
-if [[ ${1:-} == restore-points ]]; then
+if [[ ${1:-} == restore-points || ${1:-} == backups ]]; then
     bash tools/dev/deps.sh containers
     exec bash tools/dev/fixed_path.sh env PYTHONPATH=tests/lib /usr/bin/python3 -B \
-        tests/campaigns/restore_points.py "${@:2}"
+        "tests/campaigns/${1//-/_}.py" "${@:2}"
 fi
 if [[ ${1:-} == snapshots ]]; then
     exec bash tools/dev/fixed_path.sh /usr/bin/python3 -B tests/campaigns/snapshots/consistency.py "${@:2}"

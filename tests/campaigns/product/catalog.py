@@ -15,8 +15,6 @@ EXCLUDED = {
         members add, members replace, agent forget, agent gone, agent revoke""",
     "It is a remedy for a fault, so recovery.py runs it.": "join, members remove",
     "It is another front end for the requests of the batch commands.": "sbatch, srun, scancel, scontrol",
-    "It needs restic and a backup target, which the campaign's hosts do not have.": """
-        backup setup, backup run, backup test, backup restore, backup disable""",
     "It needs a replicated volume, so only the DRBD profile runs it.": "volume verify, volume repair",
 }
 

@@ -14,6 +14,7 @@ from testbed.installed import Installed
 from testbed.machine import SHORT_TIMERS
 
 from product import remedies, rules
+from product.actions.backups import check_next_backup
 from product.actions.deployments import repair
 from product.applications import compile_part
 from product.catalog import ACTIONS, FAULTS
@@ -48,6 +49,7 @@ class Runner:
         trial = self.trial
         for machine in trial.hosts.machines:
             machine.run(SMALL_SOCKET_TABLES)
+        trial.storage.install(role for _, _, role in TENANTS)
         permissions = {user: [f"run {role} in images"] for _, user, role in TENANTS}
         permissions["ada"] = ["run red as root", "host"]
         permissions[COLLEAGUE] = ["run red as root", "run blue as root", "host"]
@@ -151,10 +153,12 @@ class Runner:
 
     def judge_round(self) -> None:
         trial = self.trial
-        trial.calm = True
+        was_calm, trial.calm = trial.calm, True
         while trial.undo:
             trial.undo.pop(0)()
         trial.eventually(lambda: rules.check_members(trial))
+        if not was_calm:
+            check_next_backup(Turn(trial, Step(0, "next-backup")))
         trial.eventually(lambda: rules.check_healthy(trial))
         trial.forget_leader()
         self.for_each_stack(self.judge_stack)

@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The administrator's work on agents and masters."""
 
+import json
 from typing import Any
 
+from command_table import commands
+
 from product.catalog import action
-from product.model import Guarantee
+from product.model import Guarantee, Violation
 from product.turn import Turn
 
 
@@ -39,6 +42,25 @@ def plan_maintenance(turn: Turn) -> None:
 @action("agent release-brake", scope="cluster", weight=0.3)
 def release_brake(turn: Turn) -> None:
     turn.change("agent release-brake", may_fail=True)
+
+
+@action("incidents", scope="cluster")
+def read_incidents(turn: Turn) -> None:
+    """In a healed cluster, every incident of a machine or a master must end."""
+
+    def check() -> None:
+        outcome = turn.run("incidents -o json")
+        incidents = json.loads(outcome.stdout) if outcome.ok else []
+        for incident in incidents:
+            active = [entry["kind"] for entry in incident["timeline"] if "ended_wall_ms" not in entry]
+            if bool(active) != (incident["state"] == "active"):
+                raise Violation("truth", "an incident and its timeline disagree", incident)
+            if turn.strict and {"machine", "machines", "master", "quorum"}.intersection(active):
+                raise Violation("truth", "an incident stays active after healing", incident)
+
+    turn.is_old = False
+    if "incidents" in commands():
+        turn.trial.eventually(check)
 
 
 @action("members transfer", scope="cluster", leaves=Guarantee.ALL)
