@@ -145,6 +145,7 @@ void replica_alarms(struct replica *r, struct alarms *ret) {
     disk_space_alarms(&r->space, ret);
     disk_stall_alarms(&r->stall, ret);
     data_directory_alarms(&r->directory, ret);
+    scrubber_alarms(&r->scrubber, ret);
     peer_healths_alarms(&r->healths, ret);
     health_monitor_alarms(&r->monitor, ret);
     admission_alarms(&r->admission, ret);

@@ -30,7 +30,7 @@ struct master_flags {
     const char *data_dir, *cluster_id, *peers, *hostname, *advertise, *listen, *run_dir;
     uint64_t node, http_port, link_port, heartbeat_ms, election_ms, agent_timeout_ms, framework_timeout_ms,
         history_tasks, level;
-    uint64_t segment_mb, snapshot_mb, history_keep_ms, history_mb;
+    uint64_t segment_mb, snapshot_mb, history_keep_ms, history_mb, scrub_interval_ms;
     uint64_t zk_port, marathon_port, brake_percent, brake_ms, removal_interval_ms;
     const char *zk_path;
     const char *webui_dir;
@@ -115,6 +115,7 @@ static int config_make(const struct master_flags *f, struct master_config *ret, 
     r->election_ms = (unsigned)f->election_ms;
     r->segment_bytes = f->segment_mb << 20;
     r->snapshot_bytes = f->snapshot_mb << 20;
+    r->scrub_interval_ms = f->scrub_interval_ms;
     r->reinstall = f->reinstall;
     r->skip_hold = f->skip_hold;
     r->hold_ends = f->hold_ends;
@@ -175,6 +176,7 @@ static const struct master_flags flag_defaults = {.http_port = MASTER_HTTP_PORT,
                                                   .history_tasks = 10000,
                                                   .history_keep_ms = UINT64_C(7) * 86400000,
                                                   .history_mb = 4096,
+                                                  .scrub_interval_ms = UINT64_C(12) * 3600000,
                                                   .certificate_ms = TLS_LIFETIME_S * 1000,
                                                   .segment_mb = 64};
 
@@ -242,6 +244,8 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
         {"history-keep", FLAG_TIME, &f.history_keep_ms, 0, 0, false, "TIME",
          "retention period for archived log entries; 0 means delete the archive (default: 7d)"},
         {"history-mb", FLAG_U64, &f.history_mb, 16, 65536, false, "MB", "log archive size limit (default: 4096)"},
+        {"scrub-interval", FLAG_TIME, &f.scrub_interval_ms, 0, 0, false, "TIME",
+         "how often to verify and repair the data directory; 0 means only on request (default: 12h)"},
         {"webui-dir", FLAG_STRING, &f.webui_dir, 0, 0, false, "DIR",
          "directory to serve at /, such as the Apache Mesos web UI; the built-in UI remains at /page/"},
         {"join", FLAG_BOOL, &f.join, 0, 0, false, "",

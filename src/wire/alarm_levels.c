@@ -24,7 +24,7 @@ static const char of_level_4[] = "AGENT_ADDRESS_CHANGED AGENT_CERTIFICATE_EXPIRE
 static const char *const released[] = {of_level_1, of_level_2, of_level_3, of_level_4};
 
 /* These report a real loss of redundancy or function, which older releases missed. */
-static const char at_every_level[] = "AGENTS_SILENT AGENT_DISK_STALLED AGENT_STALLED MASTERS_ROLLED_BACK "
+static const char at_every_level[] = "AGENTS_SILENT AGENT_DISK_STALLED AGENT_STALLED DATA_DAMAGED MASTERS_ROLLED_BACK "
                                      "MASTER_LINK_BROKEN MASTER_STALLED STANDBY_LINK_BROKEN ";
 
 /* These say only that an upgrade is not finished. */

@@ -37,6 +37,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--snapshot-mb", type=int, help="snapshot: log between two snapshots (64)")
     parser.add_argument("--in-flight", type=int, choices=[links * depth for links, depth in commit.LOADS],
                         help="commit: only this load")
+    parser.add_argument("--scrub", action="store_true", help="commit: compare continuous scrubbing with none, in at most 3 minutes")
     parser.add_argument("--standing", type=int, default=commit.STANDING_TASKS, help="commit: tasks standing in the state")
     parser.add_argument("--copies", type=int, default=150, help="nomad, headline: of the service (150, for which Nomad needs about 8 GB)")
     parser.add_argument("--nomad", type=os.path.abspath, metavar="BINARY", help="nomad, headline: this program, instead of one that micromamba fetches")
@@ -89,6 +90,9 @@ def run_failover(options: argparse.Namespace, names: list, printer: Printer) -> 
 
 
 def run_commit(options: argparse.Namespace, names: list, printer: Printer) -> int:
+    if options.scrub:
+        import commit_scrub     # needs our own cluster
+        return commit_scrub.run(options, printer)
     with contextlib.ExitStack() as stack:
         ours = {"snapshot_mb": commit.SNAPSHOT_MB, "tls": options.tls, "election_ms": options.election_ms}
         peers = [stack.enter_context(make_peer(name, options.dir, **ours)) for name in names]

@@ -510,8 +510,45 @@ static void a_removal_that_never_commits_leaves_the_member_as_it_was(void **stat
     stop(c);
 }
 
+static struct node *scrubbed;
+
+static bool scrub_ended(struct cluster *c) {
+    struct replica_scrub_status status;
+    (void)c;
+    replica_scrub_status(scrubbed->replica, &status);
+    return !status.pending && status.damaged_files == 0;
+}
+
+/* A snapshot would record the new members as committed, so the repair keeps the change as a log entry. */
+static void a_repair_takes_no_snapshot_during_an_uncommitted_change(void **state) {
+    (void)state;
+    struct cluster *c = cluster_start(3);
+    struct replica_status before, after;
+    char path[320];
+    cluster_push(c, 50);
+    scrubbed = cluster_leader(c);
+    unsigned own = (unsigned)scrubbed->id - 1;
+    node_stop(c, (own + 1) % 3);
+    node_stop(c, (own + 2) % 3);
+    assert_int_equal(ask(c, REPLICA_ADD, 4, true), 0);
+    (void)snprintf(path, sizeof path, "%s/%" PRIu64 "/log-0000000000000001", c->dir, scrubbed->id);
+    assert_int_equal(unlink(path), 0);
+    replica_scrub(scrubbed->replica);
+    assert_true(cluster_wait(c, scrub_ended, 30000));
+    replica_status(scrubbed->replica, &before);
+    assert_true(before.peer_count == 4 && before.configuration_index > before.commit_index);
+    node_stop(c, own);
+    node_start(c, own);
+    replica_status(scrubbed->replica, &after);
+    assert_int_equal(after.snapshot_index, 0);
+    assert_int_equal(after.last_index, before.last_index);
+    assert_int_equal(after.peer_count, 4);
+    cluster_end(c);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_repair_takes_no_snapshot_during_an_uncommitted_change),
         cmocka_unit_test(one_that_is_far_behind_is_not_asked_to_lead),
         cmocka_unit_test(three_become_five_and_three_others_under_load),
         cmocka_unit_test(a_member_that_was_away_lets_in_who_was_added_meanwhile),

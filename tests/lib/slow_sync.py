@@ -12,9 +12,10 @@ import subprocess
 
 
 @functools.cache
-def _library(directory: pathlib.Path) -> pathlib.Path:
-    made, new = directory / "slow_sync.so", directory / f"slow_sync.{os.getpid()}"
-    source = pathlib.Path(__file__).with_suffix(".c")
+def preload_library(directory: pathlib.Path, name: str) -> pathlib.Path:
+    """Compiles tests/lib/NAME.c into the directory, for use with LD_PRELOAD."""
+    made, new = directory / f"{name}.so", directory / f"{name}.{os.getpid()}"
+    source = pathlib.Path(__file__).with_name(f"{name}.c")
     subprocess.run(["cc", "-O1", "-shared", "-fPIC", "-o", str(new), str(source)], check=True)
     return new.replace(made)
 
@@ -25,7 +26,7 @@ class SlowDisk:
     def __init__(self, control: pathlib.Path):
         """`control` is the file that holds the delay. The library is built beside it."""
         self._control = control
-        self._library = _library(control.parent)
+        self._library = preload_library(control.parent, "slow_sync")
         self.set(0)
 
     def variables(self) -> dict[str, str]:

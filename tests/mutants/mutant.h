@@ -8,7 +8,7 @@
  *   open             vote-unsynced, log-unsynced
  *   vote-lost        vote-forgotten
  *   scrub-missed     scrub-skips-open, repair-needs-entry
- *   scrub-invented   scrub-reads-tail, scrub-blames-cut
+ *   scrub-invented   scrub-reads-tail
  *   scrub-unusable   repair-unsynced, repair-unverified, repair-drops-tail, base-ignored
  *   scrub-forgot     repair-drops-vote
  *   store-invented   crc-off
@@ -241,7 +241,6 @@
     X(FATAL_ZONE_UNTOLD, "fatal-zone-untold", "a zone that was made fatal raises no alarm")                            \
     X(SCRUB_SKIPS_OPEN, "scrub-skips-open", "scrubbing does not verify the groups of the open segment")                \
     X(SCRUB_READS_TAIL, "scrub-reads-tail", "scrubbing verifies a segment beyond its durable end")                     \
-    X(SCRUB_BLAMES_CUT, "scrub-blames-cut", "a segment that was compacted during its check counts as damaged")         \
     X(REPAIR_UNSYNCED, "repair-unsynced", "a replacement file is renamed without a sync")                              \
     X(REPAIR_UNVERIFIED, "repair-unverified", "a replacement file is not read back")                                   \
     X(REPAIR_DROPS_TAIL, "repair-drops-tail", "the entries after the snapshot are not rewritten")                      \

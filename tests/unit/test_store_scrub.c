@@ -9,7 +9,7 @@
 #include "../lib/store_node.h"
 #include "base/rng.h"
 #include "consensus/log/file_repair.h"
-#include "consensus/log/store_scrub.h"
+#include "consensus/log/store_private.h"
 #include "consensus/log/verify.h"
 #include "consensus/log/vote.h"
 #include "consensus/log/wal_format.h"
@@ -403,19 +403,49 @@ static void follower_step(struct world *w, bool *installing) {
     }
 }
 
-static void concurrent_changes_are_not_mistaken_for_damage(void **state) {
-    (void)state;
-    for (unsigned seed = 0; seed < 6; seed++) {
+/* These mutants remove the rules that tell a concurrent change from damage. The cluster simulator rarely hits those
+ * races. */
+static enum { NO_MUTANT, BLAMES_COMPACTED_SEGMENT, BLAMES_PRUNED_SNAPSHOT, BLAMES_NEW_VOTE, MUTANTS } mutant;
+
+__typeof__(wal_mark_damaged) __real_wal_mark_damaged, __wrap_wal_mark_damaged;
+__typeof__(store_snapshot_marked) __real_store_snapshot_marked, __wrap_store_snapshot_marked;
+__typeof__(store_small_file) __real_store_small_file, __wrap_store_small_file;
+
+bool __wrap_wal_mark_damaged(struct wal *w, uint64_t seq) {
+    return __real_wal_mark_damaged(w, seq) || mutant == BLAMES_COMPACTED_SEGMENT;
+}
+
+bool __wrap_store_snapshot_marked(const struct store *s, const struct snapshot_id *id) {
+    return __real_store_snapshot_marked(s, id) || mutant == BLAMES_PRUNED_SNAPSHOT;
+}
+
+void __wrap_store_small_file(const struct store *s, enum store_file kind, struct small_file *ret) {
+    __real_store_small_file(s, kind, ret);
+    if (mutant == BLAMES_NEW_VOTE) *ret = s->scrub.small;
+}
+
+static bool busy_follower_reports_damage(void) {
+    bool reported = false;
+    for (unsigned seed = 0; seed < 6 && !reported; seed++) {
         struct world *w = world_new(seed, SEGMENT);
         bool installing = false;
-        while (w->last < 1500) {
+        while (w->last < 1500 && !reported) {
             store_scrub_begin(w->node.store, &w->known);
             while (store_scrub_step(w->node.store))
                 follower_step(w, &installing);
-            assert_false(store_needs_repair(w->node.store));
+            reported = store_needs_repair(w->node.store);
         }
         world_free(w);
     }
+    return reported;
+}
+
+static void concurrent_changes_are_not_mistaken_for_damage(void **state) {
+    (void)state;
+    for (mutant = NO_MUTANT + 1; mutant < MUTANTS; mutant++)
+        if (!busy_follower_reports_damage()) fail_msg("mutant %d was not caught", mutant);
+    mutant = NO_MUTANT;
+    assert_false(busy_follower_reports_damage());
 }
 
 static void truncations_and_installs_may_overlap_a_repair(void **state) {

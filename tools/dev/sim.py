@@ -63,6 +63,8 @@ HUNT_BACKUPS = [("n", 3, 1)]
 BACKUPS = {"restic-unleased", "unlock-skipped", "prune-too-much", "absent-omitted", "failure-unreported",
            "live-recovered", "return-discards"}
 HUNT_VOTERS = [("o", 3, 2), ("o", 5, 1)]
+SCRUB = {"scrub-skips-open", "scrub-reads-tail", "repair-unsynced", "repair-unverified", "repair-drops-tail",
+         "repair-drops-vote", "repair-needs-entry", "base-ignored"}
 PLACEMENT = {"zones-ignored", "zone-guessed", "steady-unawaited", "failure-unawaited", "pin-ignored",
              "demotion-ignored", "off-ignored", "healthy-demoted-first", "leader-stays", "one-failure-only",
              "removal-unseen", "fatal-zone-untold"}
@@ -301,7 +303,7 @@ def hunt(mutant, seeds):
     """The first red seed within so many, or None: (how many were run, mode, voters, verdict)."""
     special = ((TASKS, HUNT_TASKS), (SERVICES, HUNT_SERVICES), (VOLUMES, HUNT_VOLUMES), (BATCHES, HUNT_BATCHES),
                (LEASES, HUNT_LEASES), (HEALTH, HUNT_HEALTH), (OVERLOAD, HUNT_OVERLOAD), (REVISIONS, HUNT_REVISIONS),
-               (PLACEMENT, HUNT_VOTERS),
+               (PLACEMENT | SCRUB, HUNT_VOTERS),
                (FAILOVER, HUNT_FAILOVER), (UNDO, HUNT_UNDO), (BACKUPS, HUNT_BACKUPS))
     plan = next((plan for names, plan in special if mutant in names), HUNT)
     run, parts = 0, sum(share for _, _, share in plan)

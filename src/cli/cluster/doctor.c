@@ -294,6 +294,8 @@ const struct check doctor_checks[] = {
     {0},
 };
 
+static const struct check scrub_checks[] = {{"scrub", doctor_scrub}, {0}};
+
 CLI_COMMAND("doctor", NULL, doctor_main, .help = "check clocks, disks, ports, versions and limits on all hosts",
             .about = "Exits with 2 if a problem is found, or 3 if the cluster has no leader.\nWith --survives, any "
                      "machine that is a single point of failure counts as a problem.",
@@ -302,13 +304,15 @@ int doctor_main(int argc, char **argv) {
     struct options o = {0};
     const char *machine = NULL;
     struct flag_list zones = {0}; /* A list ignores CONCLAVE_ZONE, which names the zone of this host. */
-    bool survives = false;
+    bool survives = false, scrub = false;
     const struct flag table[] = {
         {"survives", FLAG_BOOL, &survives, 0, 0, false, "",
          "report the impact of a single machine failure instead of running the checks"},
         {"machine", FLAG_STRING, &machine, 1, 255, false, "HOST",
          "with --survives, simulate the failure of this machine only"},
         {"zone", FLAG_LIST, &zones, 1, 63, false, "ZONE", "with --survives, simulate the failure of this entire zone"},
+        {"scrub", FLAG_BOOL, &scrub,
+         .help = "verify and repair the files of every master instead of running the checks"},
         OPTION_FLAGS(o),
         {0}};
     struct err err = {0};
@@ -317,6 +321,10 @@ int doctor_main(int argc, char **argv) {
     const char *zone = zones.count ? zones.items[0] : NULL;
     if (zones.count > 1 || (machine && zone))
         (void)err_set(&err, ERR_INVALID, "only one --machine or --zone can be specified");
+    else if (scrub && (survives || machine || zone))
+        (void)err_set(&err, ERR_INVALID, "--scrub cannot be combined with --survives, --machine or --zone");
+    else if (scrub)
+        return findings_show(scrub_checks, 0, &o);
     else if (survives)
         return survival_show(&o, machine, zone);
     else if (machine || zone)

@@ -26,6 +26,10 @@ void doctor_public_ports(const struct survey *s, struct findings *f);
 /* Notes IPv6-only agents, and the IPv6 addresses of public ports. */
 void doctor_ipv6(const struct survey *s, struct findings *f);
 
+/* ---- doctor_scrub.c ---- */
+/* Has every master scrub its files, and waits for the results. Unlike the other checks, it sends requests. */
+void doctor_scrub(const struct survey *s, struct findings *f);
+
 /* ---- doctor_sites.c ---- */
 void doctor_sites(const struct survey *s, struct findings *f);
 

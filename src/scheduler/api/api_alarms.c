@@ -13,7 +13,9 @@
 #include "scheduler/frameworks/events.h"
 #include "scheduler/node/host_address.h"
 #include "scheduler/node/keyring.h"
+#include "scheduler/node/scrub.h"
 #include "scheduler/node/region.h"
+#include "scheduler/node/voters.h"
 #include "scheduler/notify/notifier.h"
 #include "scheduler/reader/backups/backup_alarms.h"
 #include "scheduler/reader/backups/backup_rows.h"
@@ -95,7 +97,9 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     alarm_of_share(&parts->shares, "clients", http.connections - http.idle, parts->shares.http, ret);
     reader_alarms(parts->reader, ret);
     ret->of_cluster = true;
+    voters_alarms(parts->lead, ret);
     agents_alarms(parts->agents, ret);
+    scrub_alarms(parts->scrub, ret);
     keyring_alarms(parts->lead->keyring, ret);
     planning_alarms(parts->planning, ret);
     if (parts->lead->current) volume_alarms(parts->lead->state, ret);

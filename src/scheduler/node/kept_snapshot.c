@@ -46,10 +46,15 @@ bool kept_snapshot_looks(struct kept_snapshot *kept, uint64_t now_ms) {
 }
 
 void kept_snapshot_follow(struct kept_snapshot *kept, uv_loop_t *loop, uint64_t index) {
-    if (index == kept->file.row.index) return;
+    if (index == kept->file.row.index && !kept->invalid) return;
+    kept->invalid = false;
     kept->busy = true;
     kept->work.data = kept;
     if (uv_queue_work(loop, &kept->work, find_work, find_done) != 0) kept->busy = false;
+}
+
+void kept_snapshot_invalidate(struct kept_snapshot *kept) {
+    kept->invalid = true;
 }
 
 struct kept_file kept_snapshot_share(const struct kept_snapshot *kept) {

@@ -18,7 +18,8 @@ struct kept_file {
 struct kept_snapshot {
     struct kept_file file;
     uint64_t looked_ms;
-    bool busy; /* `work` and `found` are another thread's */
+    bool invalid; /* see kept_snapshot_invalidate */
+    bool busy;    /* `work` and `found` are another thread's */
     uv_work_t work;
     const char *dir; /* borrowed */
     struct kept_file found;
@@ -33,5 +34,8 @@ void kept_snapshot_follow(struct kept_snapshot *kept, uv_loop_t *loop, uint64_t 
 struct kept_file kept_snapshot_share(const struct kept_snapshot *kept);
 /* No search may be under way. */
 void kept_snapshot_done(struct kept_snapshot *kept);
+
+/* Makes the next kept_snapshot_follow reopen the file, which a repair may have replaced under the same name. */
+void kept_snapshot_invalidate(struct kept_snapshot *kept);
 
 #endif

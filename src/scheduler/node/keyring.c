@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/node/keyring.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -80,6 +82,32 @@ static int keys_merge(struct keyring *ring, const ProtobufCBinaryData *more, siz
     explicit_bzero(&stored, sizeof stored);
     explicit_bzero(&all, sizeof all);
     return failure_note(ring, rc, &err);
+}
+
+static int unreadable_file_replace(const struct keyring *ring, struct err *err) {
+    char aside[PATH_MAX + 32];
+    (void)snprintf(aside, sizeof aside, "%s.damaged-%" PRIu64, ring->path, clock_wall_ms());
+    if (link(ring->path, aside) != 0)
+        return err_sys(err, errno, "cannot set aside the unreadable file %.150s", ring->path);
+    int rc = keys_save(&ring->keys, ring->path, err);
+    struct stat st;
+    if (rc != 0 && stat(aside, &st) == 0 && st.st_nlink > 1) (void)unlink(aside);
+    return rc;
+}
+
+int keyring_repair(struct keyring *ring, struct err *ret_damage, struct err *err) {
+    struct keys stored = {0};
+    errno = 0;
+    int rc = keys_load(&stored, ring->path, ret_damage);
+    bool unreadable = rc == ERR_PARSE || rc == ERR_INVALID || (rc == ERR_IO && errno == EIO);
+    if (!unreadable) ret_damage->code = 0;
+    for (unsigned i = 0; i < ring->keys.count && (rc == 0 || rc == ERR_NOT_FOUND); i++)
+        if (!keys_find(&stored, ring->keys.items[i].id)) (void)err_set(ret_damage, ERR_CORRUPT, "a key is missing");
+    explicit_bzero(&stored, sizeof stored);
+    rc = unreadable && ring->keys.count > 0 ? unreadable_file_replace(ring, err) : 0;
+    if (rc != 0) return rc;
+    rc = keys_merge(ring, NULL, 0);
+    return rc == 0 ? 0 : err_set(err, rc, "%s", ring->failure.text);
 }
 
 struct keyring *keyring_new(struct leader *lead) {

@@ -41,7 +41,7 @@ foreach(symbol store_append store_truncate store_set_vote store_bootstrap store_
                tracker_observe tracker_changes tracker_adopt leader_gap_report incidents_group # incidents/
                keys_load # health_webhook.c
                store_scrub_begin store_scrub_step store_repair_step # voters/rot.c
-               wal_extent_from wal_mark_damaged file_repair_write file_check_read_back # voters/mutants_scrub.c
+               wal_extent_from file_repair_write file_check_read_back # voters/mutants_scrub.c
                wal_rewrite forced_snapshot_begin wal_segment_header_decode # likewise
                order_clears # mutants_order.c
                service_restore restore_plan_new revision_end deployment_put_check # mutants_revisions.c

@@ -76,7 +76,9 @@ enum mode {
     MODE_OVERLOAD,
     MODE_REVISIONS,
     MODE_FAILOVER,
-    MODE_UNDO
+    MODE_UNDO,
+    MODE_BACKUPS,
+    MODE_VOTERS
 };
 
 /* X(NAME, "name in figures", modes that have it): what a seed was struck by. */
@@ -92,6 +94,8 @@ enum mode {
 #define IN_K 1024u
 #define IN_L 2048u
 #define IN_M 4096u
+#define IN_N 8192u
+#define IN_O 16384u
 #define IN_D (8u | IN_E | IN_F | IN_G | IN_H) /* modes e to h have all faults of mode d */
 #define STRIKES(X)                                                                                                     \
     X(ISLAND, "island", IN_A | IN_B | IN_C | IN_D)                                                                     \
@@ -114,10 +118,10 @@ enum mode {
     X(DRIFT, "drift", IN_A | IN_B | IN_C | IN_D)                                                                       \
     X(TRANSFER, "transfer", IN_J | IN_A | IN_B | IN_C | IN_D)                                                          \
     X(ADD, "add-learner", IN_A | IN_B | IN_C | IN_D)                                                                   \
-    X(PROMOTE, "promote", IN_A | IN_B | IN_C | IN_D)                                                                   \
-    X(DEMOTE, "demote", IN_B | IN_D)                                                                                   \
+    X(PROMOTE, "promote", IN_A | IN_B | IN_C | IN_D | IN_O)                                                            \
+    X(DEMOTE, "demote", IN_B | IN_D | IN_O)                                                                            \
     X(REMOVE, "remove", IN_A | IN_B | IN_C | IN_D)                                                                     \
-    X(REPLACE, "replace", IN_A | IN_B | IN_D)                                                                          \
+    X(REPLACE, "replace", IN_A | IN_B | IN_D | IN_O)                                                                   \
     X(CHANGE_UNDONE, "change-undone", IN_B | IN_D)                                                                     \
     X(CHUNKS, "chunks", IN_A | IN_B | IN_D)                                                                            \
     X(READ, "read", IN_A | IN_B | IN_C | IN_D)                                                                         \
@@ -134,7 +138,7 @@ enum mode {
     X(SHIM_KILLED, "shim-killed", IN_D)                                                                                \
     X(FRAMEWORK_CRASH, "framework-crash", IN_D)                                                                        \
     X(FRAMEWORK_PAUSE, "framework-pause", IN_D)                                                                        \
-    X(AMBUSH, "leader-mid-step", IN_D)                                                                                 \
+    X(AMBUSH, "leader-mid-step", IN_D | IN_O)                                                                          \
     X(DRAIN, "drain", IN_D | IN_L)                                                                                     \
     X(MAINTENANCE, "maintenance", IN_D)                                                                                \
     X(GANG, "gang", IN_G)                                                                                              \
@@ -156,16 +160,16 @@ enum mode {
     X(VOLUME_REMOVED, "volume-removed", IN_F)                                                                          \
     X(LEASE_LAPSED, "lease-lapsed", IN_H)                                                                              \
     X(LEASE_ENDED, "lease-ended", IN_H)                                                                                \
-    X(RESTORE, "restore", IN_F | IN_H | IN_M)                                                                          \
+    X(RESTORE, "restore", IN_F | IN_H | IN_M | IN_N)                                                                   \
     X(LARGE_PACKETS, "large-packets", IN_I)                                                                            \
-    X(LASTING_CUT, "lasting-cut", IN_I)                                                                                \
+    X(LASTING_CUT, "lasting-cut", IN_I | IN_O)                                                                         \
     X(FIREWALL, "firewall", IN_I)                                                                                      \
-    X(PERIODIC, "periodic", IN_I)                                                                                      \
-    X(DISK_HUNG, "disk-hung", IN_I)                                                                                    \
+    X(PERIODIC, "periodic", IN_I | IN_O)                                                                               \
+    X(DISK_HUNG, "disk-hung", IN_I | IN_O)                                                                             \
     X(DISK_FULL, "disk-full", IN_I)                                                                                    \
-    X(FROZEN, "frozen", IN_I)                                                                                          \
+    X(FROZEN, "frozen", IN_I | IN_O)                                                                                   \
     X(EMPTIED, "emptied", IN_I)                                                                                        \
-    X(POWER_OFF, "power-off", IN_I | IN_L)                                                                             \
+    X(POWER_OFF, "power-off", IN_I | IN_L | IN_O)                                                                      \
     X(ONLY_SLOW, "only-slow", IN_I | IN_J)                                                                             \
     X(ATOMIC_ROLLBACK, "atomic-rollback", IN_K)                                                                        \
     X(MANUAL_ROLLBACK, "manual-rollback", IN_K)                                                                        \
@@ -182,16 +186,29 @@ enum mode {
     X(RESTORE_FAILED, "restore-failed", IN_M)                                                                          \
     X(JOB_ABANDONED, "job-abandoned", IN_M)                                                                            \
     X(POINT_EXPIRED, "point-expired", IN_M)                                                                            \
+    X(AT_UPLOAD, "fault-at-upload", IN_N)                                                                              \
+    X(AT_MANIFEST, "fault-at-manifest", IN_N)                                                                          \
+    X(AT_RETENTION, "fault-at-retention", IN_N)                                                                        \
+    X(AT_PRUNE, "fault-at-prune", IN_N)                                                                                \
+    X(TARGET_CUT, "target-cut", IN_N)                                                                                  \
+    X(WORKER_EXPIRED, "worker-expired", IN_N)                                                                          \
+    X(LOCK_REMOVED, "lock-removed", IN_N)                                                                              \
+    X(RECOVERY, "recovery", IN_N)                                                                                      \
+    X(SITE_LOST, "site-lost", IN_N)                                                                                    \
     X(SHARED_UPLINK, "shared-uplink", IN_J)                                                                            \
     X(OTHER_CLIENT, "other-client", IN_J)                                                                              \
     X(ALARM_OFF, "alarm-off", IN_L)                                                                                    \
-    X(ALARM_ON, "alarm-on", IN_L)                                                                                      \
+    X(ALARM_ON, "alarm-on", IN_L | IN_O)                                                                               \
     X(NOT_READY, "not-ready", IN_L)                                                                                    \
     X(FAILED_OVER, "failed-over", IN_L)                                                                                \
     X(LEADER_LOST, "leader-lost", IN_L)                                                                                \
     X(REGISTRY_DOWN, "registry-down", IN_L)                                                                            \
     X(OTHER_TENANT, "other-tenant", IN_L)                                                                              \
     X(UPDATED, "updated", IN_L)                                                                                        \
+    X(VOTER_REPLACED, "voter-replaced", IN_O)                                                                          \
+    X(VOTE_MOVED, "vote-moved", IN_O)                                                                                  \
+    X(LEADER_YIELDED, "leader-yielded", IN_O)                                                                          \
+    X(BIT_ROT, "bit-rot", IN_O)                                                                                        \
     X(BUSY, "busy", IN_I)                                                                                              \
     X(LEARNER, "learner", IN_I)                                                                                        \
     X(TRIED_HEALTHY, "tried-healthy", IN_I)                                                                            \
@@ -284,6 +301,10 @@ struct host {
     /* its disk */
     struct sim_disk *disk;
     struct shadow *shadow;
+    struct host_rot {             /* voters/rot.c */
+        char file[DISK_NAME_MAX]; /* that was damaged; "" once it is repaired */
+        bool in_pass;             /* a scrub pass has begun since then */
+    } rot;
     uint64_t slow_us;   /* added to every operation, at most */
     struct host_write { /* of the log, under way */
         disk_write_cb cb;
@@ -420,9 +441,13 @@ struct cluster {
     uint32_t faults; /* numbers given out */
 
     struct world *world;           /* mode d: agents and frameworks; NULL: none */
-    struct health_run *health;     /* NULL except in modes i, j and l */
+    struct health_run *health;     /* NULL except in modes i, j, l and o */
     struct failover_run *failover; /* NULL except in mode l */
 };
+
+static inline bool cluster_keeps_points(const struct cluster *c) {
+    return c->cfg.mode == MODE_UNDO || c->cfg.mode == MODE_BACKUPS;
+}
 
 /* cluster.c */
 void cluster_init(struct cluster *c, const struct cluster_config *cfg);
@@ -559,7 +584,7 @@ void nemesis_crash(struct cluster *c);
 void nemesis_restart(struct cluster *c, bool all);
 void nemesis_weather(struct cluster *c);
 void nemesis_disks(struct cluster *c);
-/* Leases are promised only while no clock is more than 10% slower than another, so mode h bounds the rates. */
+/* Leases are promised only while no clock is more than 10% slower than another, so modes h and n bound the rates. */
 #define RATE_SLOW_PPM 950000u
 #define RATE_FAST_PPM 1055000u
 uint64_t nemesis_rate(const struct cluster *c, uint64_t ppm);
@@ -580,6 +605,9 @@ struct verdict {
     char why[320];
     struct guard_counters counters;
 };
+
+/* Runs one seed of mode o. */
+void voters_seed(struct cluster *c);
 
 /* modes.c: one seed: nemesis, healing, liveness; in a child process, so that a crash is a red result. */
 void seed_run(const struct cluster_config *cfg, struct verdict *ret);
