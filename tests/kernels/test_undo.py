@@ -25,7 +25,8 @@ READ = "echo $(cat /mnt/a /mnt/b /mnt/sub/c)"
 
 @pytest.fixture
 def bed(tmp_path):
-    made = Testbed(tmp_path / "c", agents=2, hosts=functools.partial(Guests, master_faults=False))
+    hosts = functools.partial(Guests, master_faults=False)
+    made = Testbed(tmp_path / "c", agents=2, agent_flags=["--shared-tmp"], hosts=hosts)
     for machine in made.machines:
         machine.guest.agent_variables[crash_points.VARIABLE] = SOCKET
     with made:
@@ -50,6 +51,7 @@ def up(bed, replicated, migration=""):
 def sides(bed, name=VOLUME):
     def current():
         rows = bed.json("volume", "show", name)["volumes"]
+        rows = [row for row in rows if row["current"]]
         return next((row for row in rows if row.get("replication", {}).get("state") == "current"), None)
 
     row = until(f"both replicas of {name} are current", current)
@@ -126,7 +128,9 @@ def test_failovers_and_conversions(bed):
     [image] = until("the image is in the trash", lambda: set(points(bed, "conversion")) - {original})
     for point, word in (original, "local"), (image, "two"):
         expect(bed, word, bed.machine(job(bed, "restore", VOLUME, "--from", point)["machine"]))
-    for start in (bed.where / "starts").read_text().splitlines():
+    starts = (bed.where / "starts").read_text().splitlines()
+    assert starts
+    for start in starts:
         assert start.split() == start.split()[:1] * 3 != [], f"a task has started on mixed data: {start}"
 
     bed.down("app")
