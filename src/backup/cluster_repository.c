@@ -138,6 +138,7 @@ int cluster_repository_write(struct restic *r, Conclave__Backup__Result *result)
         rc = file_stage(r, r->request->files[i]);
     }
     if (!rc) rc = writer_begin(r, LISTING_READABLE, manifest->cluster, manifest->incarnation, result);
+    if (!rc) rc = repository_verify(r, result);
     if (rc) return rc;
     restic_tags_print(manifest, tags);
     const struct repository_source source = {.directory = r->scratch.path,

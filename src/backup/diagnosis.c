@@ -55,7 +55,7 @@ static const struct rule rules[] = {
     {FAILURE(UNREACHABLE), TRANSIENT,
      "dial tcp|connection refused|connection reset|connection lost|connection closed|broken pipe|timed out|timeout|"
      "no route to host|network is unreachable|could not resolve|service unavailable|bad gateway|stale file handle|"
-     "stale NFS",
+     "stale NFS|\": EOF",
      NULL},
     {FAILURE(UNREACHABLE), SYMPTOM, "unable to start the sftp session|ssh command exited", NULL},
     {FAILURE(DAMAGED), SYMPTOM, "repository contains errors|config cannot be loaded", NULL},
@@ -105,6 +105,8 @@ static void line_classify(struct diagnosis *d, char *line) {
     if (!*line || d->give_up) return;
     if (contains_any(line, "could not load snapshot|Ignoring \"|unable to remove|does not exist, skipping"))
         d->skipped = true;
+    if (!strncmp(line, "pack ", strlen("pack ")) && contains_any(line, ": does not exist|: unexpected file size"))
+        d->lost_packs = true;
     if (strstr(line, "operation successful after")) {
         if (!d->skipped) d->failure = 0;
         return;
@@ -164,7 +166,7 @@ const char *diagnosis_advice(Conclave__Backup__Failure failure, enum backup_back
     case FAILURE(LOCAL_FULL):
         return "this machine's disk is full; free space on it";
     case FAILURE(DAMAGED):
-        return "the repository is damaged; run restic check on it, or use another backup";
+        return "the repository is damaged; check the storage";
     case FAILURE(MISSING):
         if (backend == BACKUP_DIRECTORY) return "the repository does not exist; check that the directory is mounted";
         return "the repository does not exist; check the backup URL";

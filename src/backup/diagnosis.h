@@ -21,6 +21,7 @@ struct diagnosis {
     Conclave__Backup__Failure failure; /* 0 until a line is recognized */
     char detail[256];                  /* the end of the line that explains it, in printable ASCII */
     bool give_up;                      /* restic is retrying a request that is not going to succeed */
+    bool lost_packs;                   /* restic check has found a missing or truncated pack file */
     bool skipped;                      /* restic left out part of its work, whatever its exit status */
 
     char line[DIAGNOSIS_LINE_BYTES]; /* private */

@@ -20,6 +20,7 @@ struct repository_source {
 
 /* Checks that the cluster repository exists, without its password. */
 int repository_target_probe(struct restic *r);
+/* restic must have reported the repository as MISSING. */
 int repository_create(struct restic *r);
 int repository_list(struct restic *r, enum listing listing, Conclave__Restic__Snapshots **ret);
 /* Fails if a later incarnation has written one of the snapshots. Otherwise removes the locks if the request says so. */
@@ -27,6 +28,11 @@ int repository_claim(struct restic *r, const Conclave__Restic__Snapshots *list, 
 /* Creates a snapshot, and sets the result's `snapshot` and sizes. It fails unless every file was read. */
 int repository_save(struct restic *r, const struct repository_source *source, Conclave__Backup__Result *result,
                     Conclave__Restic__Snapshot **ret);
+/* Removes lost pack files from the index, and then sets `repaired`. restic would otherwise not upload their data again,
+ * and report success for a backup that cannot be restored. */
+int repository_verify(struct restic *r, Conclave__Backup__Result *result);
+/* Reads all data of a snapshot. */
+int repository_read_back(struct restic *r, const char *snapshot);
 /* Restores a snapshot into the request's directory, which must be empty. */
 int repository_restore(struct restic *r, char *snapshot);
 /* Deletes the snapshots, and then all data that no remaining snapshot uses. */

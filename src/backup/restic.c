@@ -15,10 +15,12 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/memory.h"
 
-#define MINOR_VERSION_MIN 14
-#define WORDS_MAX         24 /* of a command line, without its operands */
-#define VARIABLES_MAX     16
+#define MINOR_VERSION_MIN    14
+#define WORDS_MAX            24 /* of a command line, without its operands */
+#define VARIABLES_MAX        16
+#define MASTER_RESERVE_BYTES (64u << 20)
 
 /* restic 0.14 waits forever for a server that accepts a request and does not respond. An idle Go process still reads a
  * few bytes, so only a larger amount counts as progress. */
@@ -28,8 +30,8 @@
 #define PROBE_STALL_MS 20000
 
 /* The host's SSH configuration is ignored, because the credentials alone must be enough for a restore. */
-#define SSH_COMMAND                                                                                                    \
-    "ssh -F /dev/null -oBatchMode=yes -oIdentitiesOnly=yes -oStrictHostKeyChecking=yes -oUpdateHostKeys=no "           \
+#define SSH_OPTIONS                                                                                                    \
+    "-F /dev/null -oBatchMode=yes -oIdentitiesOnly=yes -oStrictHostKeyChecking=yes -oUpdateHostKeys=no "               \
     "-oCheckHostIP=no -oGlobalKnownHostsFile=/dev/null -oLogLevel=ERROR -oConnectTimeout=20 -oServerAliveInterval=15"
 
 struct run {
@@ -71,7 +73,7 @@ static char **arguments_build(struct restic *r, const struct restic_command *com
     argv[count++] = "restic";
     for (const char *const *word = command->words; *word; word++)
         argv[count++] = (char *)*word;
-    argv[count++] = "--quiet";
+    if (!command->stop_at) argv[count++] = "--quiet";
     if (r->backend_option) argv[count++] = (char *)r->backend_option;
     argv[count++] = "--";
     CHECK(count < WORDS_MAX);
@@ -79,6 +81,12 @@ static char **arguments_build(struct restic *r, const struct restic_command *com
         argv[count++] = command->operands[i];
     argv[count] = NULL;
     return argv;
+}
+
+/* This work shares the cgroup of a master, which has no privilege to create another one. */
+static bool runs_beside_master(const struct restic *r) {
+    return r->request->operation == CONCLAVE__BACKUP__OPERATION__WRITE ||
+           r->request->operation == CONCLAVE__BACKUP__OPERATION__RETAIN;
 }
 
 /* The cache lasts for one operation only. A permanent one would grow on every host, and could hide damage. */
@@ -94,6 +102,8 @@ static void environment_build(struct restic *r, bool without_key, char *ret[VARI
     ret[count++] = restic_format(r, "TMPDIR=%s", r->scratch.path);
     ret[count++] = restic_format(r, "RESTIC_REPOSITORY=%s/%s", r->location, name);
     ret[count++] = restic_format(r, "RESTIC_PASSWORD=%s", without_key ? "none" : repository->password);
+    /* Each busy thread has its own buffers and its own share of the CPU. */
+    if (runs_beside_master(r)) ret[count++] = "GOMAXPROCS=1";
     for (size_t i = 0; credentials && i < credentials->n_variables; i++) {
         CHECK(count + 1 < VARIABLES_MAX);
         ret[count++] = restic_format(r, "%s=%s", credentials->variables[i]->name, credentials->variables[i]->value);
@@ -119,10 +129,21 @@ static int limits_check(const struct run *run) {
     if (clock_mono_ms() - run->progressed_ms > stall_limit_ms(r->request->operation))
         return restic_fail(r, FAILURE(UNREACHABLE),
                            "the backup target is not responding; check the server and the network");
+    /* The kernel evicts the master's pages, and so stalls it, long before it kills restic. */
+    if (runs_beside_master(r) && memory_left() < MASTER_RESERVE_BYTES)
+        return restic_fail(
+            r, FAILURE(OTHER),
+            "restic was stopped, because the master is nearly out of memory; add memory, or raise its MemoryMax");
     if (run->command->restores && statvfs(run->command->directory, &disk) == 0 &&
         (uint64_t)disk.f_bavail * disk.f_frsize < r->request->min_free_bytes)
         return restic_fail(r, FAILURE(LOCAL_FULL), "this machine's disk is nearly full; free space on it");
     return 0;
+}
+
+static bool has_done_enough(const struct restic_command *command) {
+    const struct buf *output = command->output;
+    return command->stop_at && output && output->len &&
+           memmem(output->data, output->len, command->stop_at, strlen(command->stop_at));
 }
 
 static bool on_tick(void *ctx, uint64_t bytes_read) {
@@ -134,7 +155,7 @@ static bool on_tick(void *ctx, uint64_t bytes_read) {
         run->bytes_read = bytes_read;
     }
     run->aborted = limits_check(run);
-    return !run->aborted && !run->diagnosis.give_up;
+    return !run->aborted && !run->diagnosis.give_up && !has_done_enough(run->command);
 }
 
 static void on_stderr(void *ctx, const char *data, size_t len) {
@@ -156,6 +177,8 @@ static int outcome_check(struct run *run, int status) {
     struct diagnosis *d = &run->diagnosis;
     diagnosis_feed(d, "\n", 1);
     ssh_log_consume(r, d);
+    r->lost_packs = d->lost_packs;
+    if (has_done_enough(run->command) && !d->give_up && d->failure != FAILURE(UNREACHABLE)) return 0;
     bool is_complete = !d->skipped || (run->command->skips_damaged && d->failure == FAILURE(DAMAGED));
     if (status == 0 && is_complete && !d->give_up) return 0;
     if (WIFSIGNALED(status) && !d->give_up)
@@ -219,24 +242,24 @@ static int ssh_option_build(struct restic *r, const Conclave__Backup__Credential
     if (!rc) rc = memory_file_create(r, "", &log);
     if (rc) return rc;
     r->ssh_log_fd = r->memory_fds[r->memory_fd_count - 1];
-    r->backend_option = restic_format(
-        r, "--option=sftp.command=" SSH_COMMAND " -i %s -oUserKnownHostsFile=%s -E %s -p %d -l %s -s %s sftp", key,
-        hosts, log, r->url.port ? r->url.port : 22, r->url.user, r->url.host);
+    r->ssh_options = restic_format(r, SSH_OPTIONS " -i %s -oUserKnownHostsFile=%s -oPort=%d -oUser=%s", key, hosts,
+                                   r->url.port ? r->url.port : 22, r->url.user);
+    r->backend_option =
+        restic_format(r, "--option=sftp.command=ssh %s -E %s -s %s sftp", r->ssh_options, log, r->url.host);
     return 0;
 }
 
 static int backend_option_build(struct restic *r) {
     const Conclave__Backup__Credentials *credentials = r->request->repository->credentials;
-    const char *certificate = NULL;
     if (!credentials) return 0;
     if (r->url.backend == BACKUP_SFTP) return ssh_option_build(r, credentials);
     if (!credentials->ca_certificate) return 0;
-    int rc = memory_file_create(r, credentials->ca_certificate, &certificate);
-    if (!rc) r->backend_option = restic_format(r, "--cacert=%s", certificate);
+    int rc = memory_file_create(r, credentials->ca_certificate, &r->ca_path);
+    if (!rc) r->backend_option = restic_format(r, "--cacert=%s", r->ca_path);
     return rc;
 }
 
-static const char *url_escape(struct restic *r, const char *text) {
+const char *restic_url_escape(struct restic *r, const char *text) {
     char *escaped = arena_alloc(r->arena, 3 * strlen(text) + 1), *end = escaped;
     if (!escaped) return "";
     for (; *text; text++) {
@@ -252,12 +275,12 @@ static const char *url_escape(struct restic *r, const char *text) {
 /* restic 0.14 accepts the login for a REST server only as part of the URL. */
 static void location_build(struct restic *r) {
     r->location = r->url.text;
-    r->rest_password = url_escape(r, secret_of(r, "RESTIC_REST_PASSWORD"));
+    r->rest_password = restic_url_escape(r, secret_of(r, "RESTIC_REST_PASSWORD"));
     if (!*r->rest_password) return;
     int scheme_len = (int)(strcspn(r->url.text, "/") + strlen("//"));
-    r->location =
-        restic_format(r, "%.*s%s:%s@%s", scheme_len, r->url.text, url_escape(r, secret_of(r, "RESTIC_REST_USERNAME")),
-                      r->rest_password, r->url.text + scheme_len);
+    r->location = restic_format(r, "%.*s%s:%s@%s", scheme_len, r->url.text,
+                                restic_url_escape(r, secret_of(r, "RESTIC_REST_USERNAME")), r->rest_password,
+                                r->url.text + scheme_len);
 }
 
 static int version_check(struct restic *r) {

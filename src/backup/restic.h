@@ -26,8 +26,11 @@ struct restic {
     struct backup_url url;
     struct restic_version version;
     struct scratch scratch;
+    const char *ssh_options;           /* for ssh and sftp, separated by spaces; NULL for other backends */
+    const char *ca_path;               /* may be NULL */
     Conclave__Backup__Failure failure; /* of the last function that failed */
     struct err err;
+    bool lost_packs;  /* the last command has named a missing or truncated pack file */
     char detail[256]; /* restic's own message for that failure, or "" */
 
     /* Private. */
@@ -46,6 +49,7 @@ struct restic_command {
     size_t operand_count;
     const char *directory; /* the working directory; NULL: the scratch directory */
     struct buf *output;    /* NULL discards it */
+    const char *stop_at;   /* a progress message in `output` at which a read-only command has done enough; or NULL */
     bool restores;         /* it writes untrusted files into `directory` */
     bool skips_damaged;    /* a damaged snapshot that restic skips is not an error */
     bool without_key;      /* address the cluster repository, with a password that cannot open it */
@@ -61,6 +65,7 @@ int restic_fail(struct restic *r, Conclave__Backup__Failure failure, const char 
     __attribute__((format(printf, 3, 4)));
 /* Formats a string in the arena. If the arena is full, it returns "", and the next restic_run fails. */
 char *restic_format(struct restic *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+const char *restic_url_escape(struct restic *r, const char *text); /* likewise */
 
 #ifdef __clang_analyzer__ /* as in base/err.h */
 #define restic_fail(...) ((void)(restic_fail)(__VA_ARGS__), ERR_IO)

@@ -75,9 +75,9 @@ static bool streams_read(const struct subprocess *p, struct pollfd streams[STREA
         ssize_t len = read(streams[i].fd, data, sizeof data);
         if (len <= 0)
             streams[i].fd = -1;
-        else if (i == ERRORS)
+        else if (i == ERRORS && p->on_stderr)
             p->on_stderr(p->ctx, data, (size_t)len);
-        else if (p->output)
+        else if (i == OUTPUT && p->output)
             (void)buf_append(p->output, data, (size_t)len);
     }
     return true;

@@ -17,8 +17,8 @@ struct subprocess {
     const char *directory;          /* the working directory, as an absolute path without symbolic links */
     bool no_symlinks;               /* the program must not follow links in `directory`; requires root and Linux 5.10 */
     struct buf *output;             /* NULL discards it; the program is killed if it does not fit */
-    void (*on_stderr)(void *ctx, const char *data, size_t len);
-    bool (*on_tick)(void *ctx, uint64_t bytes_read); /* false kills the program */
+    void (*on_stderr)(void *ctx, const char *data, size_t len); /* NULL discards it */
+    bool (*on_tick)(void *ctx, uint64_t bytes_read);            /* false kills the program */
     void *ctx;
 };
 

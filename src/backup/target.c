@@ -131,7 +131,8 @@ static int variables_check(enum backup_backend backend, const Conclave__Backup__
         const char *value = backup_credential(credentials, allowed[i].name);
         if (!value || allowed[i].backend != backend) continue;
         if (!*value || strlen(value) > VALUE_MAX || strpbrk(value, "\r\n"))
-            return err_set(err, ERR_INVALID, "%s must be one line of 1 to %d bytes", allowed[i].name, VALUE_MAX);
+            return err_set(err, ERR_INVALID, "%s must be one line of 1 to %d bytes, without a carriage return",
+                           allowed[i].name, VALUE_MAX);
         known++;
     }
     if (known < credentials->n_variables)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Runs a backup operation in a child process, at low CPU and I/O priority and without OOM protection.
+ * Runs a backup operation in a child process, at low CPU and I/O priority and as the first OOM victim.
  *
  * The worker enforces the repository's lease by itself. restic is dead within LEASE_KILL_MS of the deadline, even if
  * the parent or the worker is stopped, and it also dies with either of them. */

@@ -119,7 +119,7 @@ static void process_configure(void) {
     (void)setpriority(PRIO_PROCESS, 0, NICENESS);
     (void)syscall(SYS_ioprio_set, IO_PRIORITY_THREAD, 0, IO_PRIORITY);
     (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0}); /* A core dump would contain keys. */
-    oom_score_expose();
+    oom_score_raise(OOM_SCORE_MAX); /* A backup is retried, so it is killed before any task, agent or master. */
     for (int i = 0; i < BACKUP_WORKER_FDS_MAX; i++)
         (void)fcntl(BACKUP_WORKER_FD + i, F_SETFD, FD_CLOEXEC);
 }

@@ -134,6 +134,40 @@ def test_a_damaged_backup_is_not_restored(site):
     finally:
         pack.write_bytes(original)
     assert site.word("rows") == word
+    assert "BACKUP_DAMAGED" in site.must("backup", "status", status=2)
+
+
+def test_a_failed_prune_raises_an_alarm_until_one_succeeds(site):
+    unreadable = site.target.root / "roles/blog/snapshots" / ("0" * 64)
+    unreadable.write_bytes(bytes(200))
+    site.cli("backup", "run")
+    until("the alarm", lambda: "BACKUP_CHECK_FAILED" in site.must("backup", "status", status=None))
+    unreadable.unlink()
+    site.run_and_prune()
+    site.cli("backup", "setup")
+    until("the alarm ends", lambda: not site.get("backups/status")["target"]["problems"])
+
+
+def test_a_snapshot_that_awaits_its_upload_is_evicted_after_newer_ones(site):
+    ballast = site.agents[0].dir / "volumes/.ballast"
+    with site.paused("prune", "backup", "run") as (restic, _):  # The next upload waits for this prune.
+        word, previous, known = site.rewrite("rows"), site.points("rows")[0], set(site.points("rows", "snapshot"))
+        site.cli("backup", "run", "-d")
+        [waiting] = until("the snapshot", lambda: set(site.points("rows", "snapshot")) - known)
+        for point in known & set(site.points("rows", "snapshot")):
+            site.cli("volume", "rm", "--purge", "rows", "--role", "shop", "--point", point, status=None)
+        (site.directory("rows") / "large").write_bytes(b"x" * 30 * MB)
+        site.cli("volume", "snapshot", "rows", "--role", "shop")
+        newer = site.points("rows", "snapshot")[0]
+        site.await_cleanup()
+        tool("fallocate", "--length", str(shutil.disk_usage(ballast.parent).free - 5 * MB), ballast)
+        until("the newer snapshot is evicted", lambda: newer not in site.points("rows", "snapshot"))
+        ballast.unlink()
+        assert waiting in site.points("rows", "snapshot")
+        os.kill(restic, signal.SIGKILL)
+    until("the upload", lambda: site.points("rows")[0] != previous)
+    assert site.restored_word("rows") == word
+    site.run_and_prune()
 
 
 def test_a_damaged_snapshot_is_not_uploaded(site):
@@ -207,3 +241,4 @@ def test_an_image_is_verified_before_its_upload_and_restored_when_it_is_lost(sit
     (site.where / "second").mkdir()
     site.cli("backup", "setup", site.where / "second", "--no-run")
     assert "is damaged" in site.text("backup", "run", status=1)
+    assert "IMAGE_BACKUP_FAILED" in site.must("backup", "status", status=2)

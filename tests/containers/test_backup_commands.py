@@ -160,6 +160,12 @@ def test_other_roles_see_nothing_and_no_read_has_the_key(bed, target):
         assert not any(secret.encode() in text for text in texts)
 
 
+def test_the_audit_log_names_who_has_read_the_key(bed):
+    bed.user("ada", "admin")
+    bed.cli("backup", "key", user="ada")
+    assert re.search(r"ada +backup_key_reveal", bed.must("audit"))
+
+
 def test_a_migration_gets_a_snapshot_without_x_backup(bed):
     services = SHOP["services"] | {"migrate": {"image": "IMAGE", "command": "true", "restart": "no"}}
     plan = bed.up("shop", SHOP | {"services": services}, "--plan", status=None).stdout

@@ -5,6 +5,7 @@
 #include "backup/manifest.h"
 #include "backup/restic_output.h"
 #include "backup/retention.h"
+#include "backup/storage.h"
 #include "base/check.h"
 #include "fuzz_text.h"
 
@@ -17,6 +18,14 @@ static void typed_parse(const char *text) {
         CHECK(url.backend == BACKUP_DIRECTORY || url.backend == BACKUP_SFTP || !strchr(url.text, '@'));
     }
     CHECK(!strchr(backup_repository_name(text, name) + strlen("roles/"), '/'));
+}
+
+static void listing_parse(const char *text) {
+    struct storage_ids ids = {0};
+    storage_ids_parse(text, "/", &ids);
+    storage_ids_parse(text, "\"", &ids);
+    for (size_t i = 0; i < ids.count; i++)
+        CHECK(backup_snapshot_valid(ids.items[i]));
 }
 
 static void manifest_parse(const struct buf *input, struct arena *arena) {
@@ -51,6 +60,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct arena arena;
     arena_init(&arena, BACKUP_MANIFEST_ARENA_BYTES);
     typed_parse(text);
+    listing_parse(text);
     manifest_parse(&input, &arena);
     output_parse(&input, &arena);
     arena_done(&arena);

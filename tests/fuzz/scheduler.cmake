@@ -2,3 +2,4 @@ conclave_fuzzer(fuzz_agent_condition SOURCES fuzz_agent_condition.c LIBS conclav
 conclave_fuzzer(fuzz_events SOURCES fuzz_events.c LIBS conclave_scheduler)
 conclave_fuzzer(fuzz_api_arguments SOURCES fuzz_api_arguments.c LIBS conclave_net_api)
 conclave_fuzzer(fuzz_points_report SOURCES fuzz_points_report.c LIBS conclave_command_make conclave_scheduler)
+conclave_fuzzer(fuzz_backup_report SOURCES fuzz_backup_report.c LIBS conclave_command_make conclave_scheduler)

@@ -86,6 +86,7 @@ class SettingUp:
             return sh(self._one, f"systemctl show --value --property={key} {units}").split()
         equal(shown("Slice", f"{UNITS} 'conclave-tasks-*.scope'"), ["system.slice"] * 3, "the slices")
         equal(shown("CPUWeight,IOWeight", UNITS), ["1000"] * 4, "the weights")
+        equal(shown("OOMPolicy", UNITS), ["continue"] * 2, "the reaction to an OOM kill of restic")
         *protected, parent = map(int, shown("MemoryLow", f"{UNITS} system.slice"))
         check(all(protected) and sum(protected) == parent, f"MemoryLow is {protected}, but {parent} for the slice")
 

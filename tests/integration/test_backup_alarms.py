@@ -7,7 +7,7 @@ import re
 import faketime
 from backup_targets import Directory, fast_restic
 from marks import needs_root
-from testbed import Testbed, isolate
+from testbed import Testbed, isolate, until
 from webhook_receiver import receiving
 
 pytestmark = needs_root
@@ -37,3 +37,7 @@ def test_a_late_backup_is_reported_with_its_volume_and_cause(monkeypatch):
         [row] = bed.json("backup", "status", status=2)["volumes"]
         assert row["state"] == "late" and row["reason"] in alert["reason"]
         assert re.search(rb'backup_late{volume="rows".* 1\n', bed.api("GET", "/metrics/services").body)
+
+        (where / "storage/target").rename(where / "unmounted")
+        faketime.clock_set(master, 4 * DAY_S)
+        until("the state's backup is late", lambda: "\nBACKUP_LATE:" in bed.must("backup", "status", status=2))

@@ -139,6 +139,39 @@ def test_only_setup_creates_a_target(engine):
     engine.upload(b"rows", unlock=True)
 
 
+def test_an_interrupted_init_is_repaired_but_the_key_of_existing_backups_is_kept(engine):
+    for role in None, ROLE:
+        (engine.repository(role) / "config").unlink()
+    assert engine.run("INIT")["created"]
+    assert engine.download(engine.upload(b"rows")).read_bytes() == b"rows"
+    assert [len(os.listdir(engine.repository(role) / "keys")) for role in (None, ROLE)] == [1, 1]
+
+    (engine.repository() / "config").unlink()
+    stored = engine.target.files()
+    engine.upload(b"more rows", "DAMAGED")
+    assert engine.target.files() == stored
+
+
+@one_version
+def test_restic_is_stopped_before_the_master_runs_out_of_memory(engine):
+    """The worker sees a host whose memory runs out while restic is running."""
+    meminfo = engine.where / "meminfo"
+    meminfo.write_text(pathlib.Path("/proc/meminfo").read_text())
+    (engine.where / "bin" / "restic").write_text(f"""#!/bin/sh
+[ "$1" = backup ] || exec /usr/bin/restic "$@"
+echo $GOMAXPROCS $(cat /proc/self/oom_score_adj) >{engine.where}/limits
+printf 'MemTotal: 1000000 kB\\nMemAvailable: 20000 kB\\n' >{meminfo}
+exec sleep 900
+""")
+    tool("mount", "--bind", meminfo, "/proc/meminfo")
+    try:
+        engine.write(1, failure="OTHER")
+        assert "nearly out of memory" in engine.run("RETAIN", "OTHER")["error"]
+    finally:
+        tool("umount", "/proc/meminfo")
+    assert (engine.where / "limits").read_text() == "1 1000\n"
+
+
 def test_a_wrong_key_and_a_missing_restic_are_named(engine):
     engine.key = KEY[::-1]
     engine.run("INIT", "WRONG_KEY")
@@ -163,6 +196,23 @@ def test_damaged_and_missing_data_is_reported(engine):
     engine.run("MAINTAIN", "DAMAGED", check_parts=1)
     pack.unlink()
     engine.download(snapshot, "DAMAGED")
+
+
+def test_a_new_backup_does_not_depend_on_lost_or_damaged_data(engine):
+    def largest_pack() -> pathlib.Path:
+        return max(engine.repository().glob("data/*/*"), key=lambda path: path.stat().st_size)
+
+    content = os.urandom(100_000)
+    engine.upload(content, verify=True)
+    corrupt(largest_pack())
+    engine.upload(content, "DAMAGED", verify=True, read_back=True)
+    largest_pack().unlink()
+    assert engine.download(engine.upload(content, verify=True, read_back=True)).read_bytes() == content
+
+    engine.write(1)
+    for pack in engine.repository(None).glob("data/*/*"):
+        pack.write_bytes(b"truncated")
+    engine.run("FETCH", snapshot=engine.write(1), directory=engine.empty_directory())
 
 
 def test_an_unreadable_backup_stops_retention_but_not_new_backups(engine):

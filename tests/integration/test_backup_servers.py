@@ -7,7 +7,7 @@ import tempfile
 
 import pytest
 
-from backup_engine import VERSIONS, Engine
+from backup_engine import KEY, VERSIONS, Engine
 from backup_targets import S3, Rest, Sftp
 from images import tool
 from marks import needs_root
@@ -43,6 +43,26 @@ def test_a_backup_restores_and_each_failure_is_named(where, version, server):
     engine.upload(b"more rows", "UNREACHABLE")
 
 
+def remove_config(target):
+    if isinstance(target, S3):  # through the filer of SeaweedFS
+        tool("curl", "--fail", "--silent", "-XDELETE", "http://127.0.0.1:8888/buckets/backups/site/cluster/config")
+    else:
+        (target.root / "cluster/config").unlink()
+
+
+@pytest.mark.parametrize("server", [S3, Sftp, Rest])
+def test_an_interrupted_init_is_repaired_unless_there_are_backups(where, version, server):
+    with server(where) as target:
+        engine = Engine(where, target, version)
+        engine.run("INIT")
+        remove_config(target)
+        assert engine.run("INIT")["created"]
+        assert len(target.restic(KEY, None, "list", "keys", "--no-lock").split()) == 1
+        engine.write(1)
+        remove_config(target)
+        assert "has backups but no config" in engine.run("INIT", "DAMAGED")["error"]
+
+
 def test_a_full_sftp_server_is_named(where, version):
     target = Sftp(where)
     tool("mount", "-t", "tmpfs", "-o", "size=256k", "target", target.root)
@@ -76,3 +96,5 @@ def test_an_append_only_server_with_a_private_ca(where, version):
         snapshot = engine.upload(b"rows")
         assert "--append-only" in engine.run("MAINTAIN", "CREDENTIALS", prune=True)["error"]
         assert not engine.run("MAINTAIN", unlock=True, keep=[snapshot], check_parts=1)["absent"]
+        remove_config(target)
+        assert "delete its unused file keys/" in engine.run("INIT", "CREDENTIALS")["error"]

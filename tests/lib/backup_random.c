@@ -36,6 +36,8 @@ static struct made random_target(struct draw *draw) {
     static uint8_t bytes[32] = {1};
     const uint32_t kind = below(draw, 16);
     if (kind == 0) return MAKE(backup_target_remove, );
+    if (kind == 2) return MAKE(backup_key_reveal, );
+    if (kind == 4) return MAKE(backup_key_reserve, .key_id = {16, bytes}, .sealed = {sizeof bytes, bytes});
     return MAKE(backup_target_set, .url = (char *)(kind == 1 ? "/b" : "/a"), .key_id = {16, bytes},
                 .sealed = {sizeof bytes, bytes}, .schedule = kind % 2 ? (char *)"@hourly" : NULL,
                 .has_append_only = true, .append_only = kind > 12);

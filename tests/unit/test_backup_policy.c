@@ -237,6 +237,11 @@ static void release(const struct backup_repository *r, uint32_t failure, char *s
     end.command.snapshot = backup.snapshot = snapshot;
     end.command.backups = &list;
     end.command.n_backups = !failure && r->work == BACKUP_WORK(WRITE);
+    if (r->agent && !r->revoked && !failure) {
+        char **keep = end.command.absent = backup_keep_list(m.w.state, r, &m.arena);
+        for (size_t i = 0; i < r->snapshots; i++)
+            if (!bits_has(&m.stored, backup_point_id(keep[i]))) keep[end.command.n_absent++] = keep[i];
+    }
     propose(NULL, COMMAND_OF(backup_end, &end.command));
 }
 
@@ -506,6 +511,17 @@ static void rolled_back_masters_do_not_prune_what_they_have_forgotten(void **unu
     assert_int_equal(state_backup_repository(m.w.state, ROLE)->checks, 1);
 }
 
+static void backups_that_were_pruned_before_a_rollback_are_not_damage(void **unused) {
+    (void)unused;
+    runs_succeed(1);
+    const struct buf earlier = state_save(m.w.state);
+    runs_succeed(KEEP);
+    state_load(&m.w, earlier);
+    leader_change();
+    runs_succeed(1);
+    assert_false(state_backup_repository(m.w.state, ROLE)->damaged);
+}
+
 static void a_superseded_cluster_stops_writing(void **unused) {
     (void)unused;
     m.failure = BACKUP_WORK_FAILURE(SUPERSEDED);
@@ -717,6 +733,7 @@ int main(void) {
         TEST(a_restore_keeps_its_backup_and_postpones_pruning),
         TEST(restored_masters_wait_and_then_learn_the_later_backups),
         TEST(rolled_back_masters_do_not_prune_what_they_have_forgotten),
+        TEST(backups_that_were_pruned_before_a_rollback_are_not_damage),
         TEST(a_superseded_cluster_stops_writing),
         cmocka_unit_test_setup_teardown(a_manifest_never_mixes_two_instants_of_a_group, set_up_group, tear_down),
         cmocka_unit_test_setup_teardown(a_group_is_completed_although_the_schedule_is_faster_than_its_uploads,

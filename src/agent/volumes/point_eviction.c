@@ -16,10 +16,20 @@
 #define NAMED_MAX     2 /* in an error message, which has little room */
 #define INODES_FULL   64
 
+/* A new snapshot is still in its snapshot order until the leader lists it as an upload. */
+static bool awaits_upload(const struct points *p, const Conclave__Points__Point *m) {
+    if (!p->orders || m->cause != CONCLAVE__POINTS__CAUSE__SCHEDULE) return false;
+    for (size_t i = 0; i < p->orders->n_snapshots; i++)
+        if (p->orders->snapshots[i]->job == m->job) return true;
+    for (size_t i = 0; i < p->orders->n_uploads; i++)
+        if (p->orders->uploads[i] == m->id) return true;
+    return false;
+}
+
 static bool is_protected(const struct points *p, const struct stored_point *point) {
     const Conclave__Points__Point *m = point->metadata;
     if (m->wall_ms + PROTECTION_MS <= clock_wall_ms()) return false;
-    if (m->kind != CONCLAVE__POINTS__KIND__SNAPSHOT) return true;
+    if (m->kind != CONCLAVE__POINTS__KIND__SNAPSHOT || awaits_upload(p, m)) return true;
     if (m->cause != CONCLAVE__POINTS__CAUSE__DEPLOYMENT) return false;
     while ((point = points_neighbor(p, point, true)) != NULL)
         if (point->metadata->cause == CONCLAVE__POINTS__CAUSE__DEPLOYMENT) return false;
@@ -33,8 +43,9 @@ static bool is_evictable(const struct volumes *v, const struct stored_point *poi
     if (points_is_in_use(v, &unmeasured)) return false;
     if (demand->emergency) return true;
     if (!v->points->orders && (!v->level || v->level >= POINTS_LEVEL)) return false;
-    return !is_protected(v->points, point) ||
-           (demand->is_of_role && demand->is_of_role(demand->ctx, point->metadata->role));
+    if (!is_protected(v->points, point)) return true;
+    return !awaits_upload(v->points, point->metadata) && demand->is_of_role &&
+           demand->is_of_role(demand->ctx, point->metadata->role);
 }
 
 /* Files that a remaining snapshot shares with an evicted one are not freed. */

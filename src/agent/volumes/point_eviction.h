@@ -2,7 +2,8 @@
  * Deletes restore points to free disk space, oldest first. A point that is in use is never evicted.
  *
  * For 24 hours these points are protected: trashed volumes, data that a restore has set aside, and a volume's latest
- * deployment snapshot. They are evicted only for their own role, or to save running tasks from a full disk. */
+ * deployment snapshot. They are evicted only for their own role, or to save running tasks from a full disk.
+ * A snapshot that awaits its upload is protected from its own role too. */
 #ifndef CONCLAVE_AGENT_VOLUMES_POINT_EVICTION_H
 #define CONCLAVE_AGENT_VOLUMES_POINT_EVICTION_H
 

@@ -28,10 +28,13 @@ void restore_step_done(struct restore *r) {
 
 void restore_step_fail(struct restore *r, enum copier_status status, const char *why) {
     char text[sizeof r->error];
+    const char *detail = strstr(why, " (");
+    size_t len = strnlen(why, 190);
+    if (why[len] && detail && detail < why + len) len = (size_t)(detail - why); /* It would be cut in the middle. */
     if (status == COPIER_DAMAGED)
         (void)snprintf(text, sizeof text,
-                       "restore point " POINT_NAME_FORMAT " is damaged: %.190s; choose another one with --from",
-                       r->order->point, why);
+                       "restore point " POINT_NAME_FORMAT " is damaged: %.*s; choose another one with --from",
+                       r->order->point, (int)len, why);
     else
         (void)snprintf(text, sizeof text, "%.300s", why);
     if (strcmp(text, r->error) != 0)

@@ -27,7 +27,7 @@ static const struct row {
     {"join_token_revoke", "join-token=id", NULL},
     {"member_add", "master=peer", NULL},
     {"member_join", "master=member.peer join-token=token", NULL},
-    {"member_pin", "master=id pinned=pinned", NULL},
+    {"member_pin", "master=id", NULL},
     {"member_promoted", "master=id", NULL},
     {"member_remove", "master=id", NULL},
     {"member_replace", "master=id step=step", NULL},

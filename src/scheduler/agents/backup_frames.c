@@ -11,11 +11,15 @@ void agents_on_backup_report(struct agents *a, agents_backup_report_take take, v
     a->backup_ctx = ctx;
 }
 
-void agents_backup_report(struct agents *a, uint32_t agent, const uint8_t *payload, size_t len, struct arena *arena) {
+const Conclave__BackupLink__Report *backup_report_parse(const uint8_t *payload, size_t len, struct arena *arena) {
     const Conclave__BackupLink__Report *report =
         protobuf_load(&conclave__backup_link__report__descriptor, payload, len, arena);
-    if (report && report->n_orders <= REPORT_ORDERS_MAX && a->backup_report_take)
-        a->backup_report_take(a->backup_ctx, agent, report);
+    return report && report->n_orders <= REPORT_ORDERS_MAX ? report : NULL;
+}
+
+void agents_backup_report(struct agents *a, uint32_t agent, const uint8_t *payload, size_t len, struct arena *arena) {
+    const Conclave__BackupLink__Report *report = backup_report_parse(payload, len, arena);
+    if (report && a->backup_report_take) a->backup_report_take(a->backup_ctx, agent, report);
 }
 
 bool agents_can_back_up(struct agents *a, uint32_t agent) {

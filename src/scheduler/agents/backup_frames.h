@@ -18,4 +18,7 @@ bool agents_can_back_up(struct agents *a, uint32_t agent);
 void agents_send_backup_orders(struct agents *a, uint32_t agent, Conclave__BackupLink__Orders orders);
 void agents_send_backup_lease(struct agents *a, uint32_t agent, Conclave__BackupLink__Lease lease);
 
+/* Returns NULL if the frame is malformed. */
+const Conclave__BackupLink__Report *backup_report_parse(const uint8_t *payload, size_t len, struct arena *arena);
+
 #endif

@@ -227,6 +227,14 @@ static void restore_add(const struct ordering *o, const struct volume_job *job, 
     APPEND(o, o->orders, restores, order);
 }
 
+/* After a failed upload the snapshot is evictable again, so that an unreachable target cannot block deployments. */
+static void uploads_add(const struct ordering *o) {
+    if (backups_suspension(o->state)) return;
+    for (const struct volume *v = NULL; (v = neighbour_after(state_volumes_of(o->state, o->agent), v));)
+        if (v->upload_point && !v->backup_retry_ms && volume_is_backed_up(o->state, v))
+            APPEND(o, o->orders, uploads, v->upload_point);
+}
+
 bool point_orders_make(const struct volume_job_scene *scene, const struct agent *agent,
                        const Conclave__Link__VolumeOrders *volume_orders, const uint8_t secret[16], struct arena *arena,
                        Conclave__PointLink__Orders *ret) {
@@ -244,5 +252,6 @@ bool point_orders_make(const struct volume_job_scene *scene, const struct agent 
     }
     for (const struct point *p = NULL; (p = point_of_agent_after(state, agent, p));)
         if (p->removing) APPEND(&o, ret, deletions, p->id);
+    uploads_add(&o);
     return !arena->error;
 }

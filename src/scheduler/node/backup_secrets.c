@@ -24,16 +24,16 @@ int backup_secrets_seal(const struct key *key, const Conclave__Log__BackupSecret
     return 0;
 }
 
-int backup_secrets_open(const struct keys *keys, const struct backup_target *target, struct arena *arena,
-                        Conclave__Log__BackupSecrets **ret, struct err *err) {
+static int sealed_open(const struct keys *keys, const uint8_t key_id[16], struct bytes sealed, struct arena *arena,
+                       Conclave__Log__BackupSecrets **ret, struct err *err) {
     struct secret secret = {.role = (char *)SECRET_OF_CLUSTER,
                             .name = (char *)SEAL_NAME,
                             .kind = (char *)SECRET_KIND_SECRET,
-                            .sealed = target->sealed};
+                            .sealed = sealed};
     const size_t len = secret_bytes(&secret);
     uint8_t *plain = arena_alloc(arena, len);
     if (!plain) return err_set(err, ERR_NOMEM, "out of memory");
-    memcpy(secret.key_id, target->key_id, sizeof secret.key_id);
+    memcpy(secret.key_id, key_id, sizeof secret.key_id);
     if (keys_open(keys, &secret, plain))
         return err_set(
             err, ERR_CORRUPT,
@@ -44,6 +44,19 @@ int backup_secrets_open(const struct keys *keys, const struct backup_target *tar
     if (!secrets) return err_set(err, ERR_NOMEM, "out of memory");
     *ret = secrets;
     return 0;
+}
+
+int backup_secrets_open(const struct keys *keys, const struct backup_target *target, struct arena *arena,
+                        Conclave__Log__BackupSecrets **ret, struct err *err) {
+    return sealed_open(keys, target->key_id, target->sealed, arena, ret, err);
+}
+
+const char *backup_reserved_key(const struct keys *keys, const struct state *state, struct arena *arena) {
+    const struct backup_repository *r = state_backup_repository(state, CLUSTER_REPOSITORY);
+    Conclave__Log__BackupSecrets *secrets = NULL;
+    if (!r || !r->reserved.len || sealed_open(keys, r->reserved_key_id, r->reserved, arena, &secrets, NULL))
+        return NULL;
+    return secrets->key;
 }
 
 Conclave__Backup__Repository *backup_repository_make(const char *url, const Conclave__Log__BackupSecrets *secrets,

@@ -12,6 +12,8 @@ int backup_secrets_seal(const struct key *key, const Conclave__Log__BackupSecret
                         Conclave__Log__BackupTargetSet *command, struct err *err);
 int backup_secrets_open(const struct keys *keys, const struct backup_target *target, struct arena *arena,
                         Conclave__Log__BackupSecrets **ret, struct err *err);
+/* Returns the recovery key that an unfinished first setup has reserved, or NULL. */
+const char *backup_reserved_key(const struct keys *keys, const struct state *state, struct arena *arena);
 
 /* These return what opens the repository of one role, or CLUSTER_REPOSITORY, and no other. The result borrows from
  * the arguments, and is NULL on failure. */

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "scheduler/state/backups/backups.h"
+#include "scheduler/state/backups/backup_groups.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/points/data_plan.h"
 #include "scheduler/state/points/point_origin.h"
@@ -79,14 +79,38 @@ static void points_scan(struct point_policy *policy, const struct state *state, 
 /* ---- the schedule ---- */
 
 /* A snapshot waits for a move, conversion or restore to end, and for a machine to return. */
-static bool is_due(const struct point_policy *policy, const struct state *state, const struct volume *v,
-                   uint64_t wall_ms) {
-    if (!volume_has_data(v) || wall_ms < volume_snapshot_due_ms(state, v)) return false;
+static bool is_ready(const struct point_policy *policy, const struct state *state, const struct volume *v) {
     if (v->phase != VOLUME_KEPT || v->found == FOUND(ARRIVED) || v->restore_job) return false;
     if (volume_replicated(v) && (v->stage != STAGE_READY || v->unconfirmed)) return false;
     const struct agent *agent = volume_agent(state, v);
     return agent && agent->capabilities && agent->status == AGENT_ACTIVE && !agent->silent &&
            policy->is_connected(policy->ctx, agent);
+}
+
+static bool is_due(const struct point_policy *policy, const struct state *state, const struct volume *v,
+                   uint64_t wall_ms) {
+    return volume_has_data(v) && wall_ms >= volume_snapshot_due_ms(state, v, wall_ms) && is_ready(policy, state, v);
+}
+
+/* A new snapshot replaces those that await their upload. If the schedule is faster than the uploads, a group would then
+ * never be complete, so the schedule waits for a group that is partly uploaded and has not failed. */
+static bool group_is_uploading(const struct state *state, const struct volume *volume, int *work) {
+    bool has_begun = false;
+    unsigned members = 0, remaining = 0;
+    if (backups_suspension(state) || backup_run_is_active(state_backup_target(state))) return false;
+    if ((!volume->upload_point && !volume->staged_backup) || backup_limit_fault(state, volume->role)) return false;
+    *work -= (int)volume->neighbours->count / 10;
+    for (const struct volume *v = NULL; (v = neighbour_after(volume->neighbours, v));) {
+        if (!volumes_share_backup_group(state, volume, v)) continue;
+        const struct point *point = volume_upload_point(state, v);
+        bool is_running = point && is_being_uploaded(state, point);
+        if (v->upload_point && !is_running && (!point || v->backup_retry_ms || !uuid_same(point->home, v->home)))
+            return false;
+        members++;
+        remaining += point != NULL;
+        has_begun |= is_running || !point;
+    }
+    return members > 1 && remaining && has_begun;
 }
 
 /* Each machine takes one scheduled snapshot at a time, and half of the job limits stay free for users. */
@@ -100,15 +124,18 @@ static bool has_capacity(const struct state *state, const struct volume *v) {
     return all < VOLUME_JOBS_ACTIVE_MAX / 2 && of_role < VOLUME_JOBS_OF_ROLE_MAX / 2;
 }
 
-/* The due volumes of one stack on one machine share an instant. */
+/* The due volumes of one stack on one machine share an instant. A lost snapshot is repeated for its whole group. */
 static void snapshot_propose(const struct point_policy *policy, const struct state *state, const struct volume *first,
                              uint64_t wall_ms) {
     uint64_t volumes[VOLUME_JOB_ITEMS_MAX];
     const char *stack = volume_stack_name(first);
     size_t count = 0;
-    for (const struct volume *v = NULL; count < VOLUME_JOB_ITEMS_MAX && (v = neighbour_after(first->neighbours, v));)
-        if (!strcmp(v->role, first->role) && !strcmp(volume_stack_name(v), stack) && is_due(policy, state, v, wall_ms))
-            volumes[count++] = v->number;
+    const bool is_repeated = first->upload_point && !volume_upload_point(state, first);
+    for (const struct volume *v = NULL; count < VOLUME_JOB_ITEMS_MAX && (v = neighbour_after(first->neighbours, v));) {
+        if (strcmp(v->role, first->role) != 0 || strcmp(volume_stack_name(v), stack) != 0) continue;
+        bool joins = is_repeated && volumes_share_backup_group(state, first, v) && is_ready(policy, state, v);
+        if (joins || is_due(policy, state, v, wall_ms)) volumes[count++] = v->number;
+    }
     policy->propose(policy->ctx, COMMAND(volume_snapshot, .job = policy->job_id(policy->ctx), .volumes = volumes,
                                          .n_volumes = count, .cause = POINT_CAUSE(SCHEDULE)));
 }
@@ -121,7 +148,7 @@ static void volumes_scan(struct point_policy *policy, const struct state *state,
         if (!v) return;
         if (!is_due(policy, state, v, wall_ms)) continue;
         work -= 10;
-        if (!has_capacity(state, v) || volume_snapshot_job(state, v)) continue;
+        if (!has_capacity(state, v) || volume_snapshot_job(state, v) || group_is_uploading(state, v, &work)) continue;
         snapshot_propose(policy, state, v, wall_ms);
         return;
     }

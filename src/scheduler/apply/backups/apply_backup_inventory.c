@@ -12,10 +12,12 @@ typedef Conclave__Log__BackupInventory Inventory;
 
 static bool point_is_needed(const struct state *state, const struct point *point) {
     if (point->upload > state_backup_target(state)->published || point_is_in_use(state, point)) return true;
-    for (const struct volume *v = NULL; (v = family_after(state_family(state, point->role, point->name), v));)
+    for (const struct volume *v = NULL; (v = family_after(state_family(state, point->role, point->name), v));) {
+        if (v->staged_backup == point->id && volume_is_backed_up(state, v)) return true;
         if ((uuid_same(v->mark, point->mark) || v->restored_from == point->id) &&
             volume_manifest_backup(state, v) == point)
             return true;
+    }
     return false;
 }
 

@@ -226,18 +226,24 @@ static bool is_absent(const End *c, const char *snapshot) {
     return false;
 }
 
-static void absent_mark(struct state *state, const char *role, const End *c) {
-    for (size_t i = 0; i < c->n_absent; i++) {
+/* Masters that were rolled back list backups that have since been pruned. An absence therefore proves a loss only in a
+ * reconciled state. Otherwise maintenance, which follows a reconciliation, becomes due and decides. */
+static void absent_mark(struct state *state, struct backup_repository *r, const End *c) {
+    const bool is_loss = r->work == BACKUP_WORK(MAINTAIN) || backups_are_reconciled(state);
+    const uint64_t published = state_backup_target(state)->published;
+    const char *role = r->role;
+    if (c->n_absent && !is_loss) r->maintained_wall_ms = 0;
+    for (size_t i = 0; is_loss && i < c->n_absent; i++) {
         const struct point *p = state_point(state, backup_point_id(c->absent[i]));
         if (!p || p->damaged || strcmp(p->snapshot, c->absent[i]) != 0 || strcmp(p->role, role) != 0) continue;
         point_change(state, p)->damaged = true;
-        backup_damage_note(state, role);
+        if (p->upload <= published && !p->staged) backup_damage_note(state, role);
     }
     for (const struct image_backup *b = NULL; c->n_absent && (b = state_image_backup_next(state, b ? b->number : 0));) {
         if (b->damaged || strcmp(b->role, role) != 0 || !is_absent(c, b->snapshot)) continue;
         struct image_backup *absent = tally_touch(state, RECORD_IMAGE_BACKUP, b->number);
         absent->damaged = true;
-        backup_damage_note(state, role);
+        if (is_loss && b->upload <= published) backup_damage_note(state, role);
     }
 }
 
@@ -248,7 +254,7 @@ static void findings_record(struct state *state, struct backup_repository *r, co
         if (r->run > r->verified_run) r->verified_run = r->run;
         r->verify_ms = time_add(state->cluster_ms, UPLOAD_VERIFY_INTERVAL_MS);
     }
-    absent_mark(state, r->role, c);
+    absent_mark(state, r, c);
     if (c->repaired) r->intact_upload = state_backup_target(state)->uploads + 1;
     if (c->repaired || (c->has_failure && c->failure == BACKUP_WORK_FAILURE(DAMAGED)))
         backup_damage_note(state, r->role);

@@ -2,8 +2,11 @@
  * Moves volume jobs through their phases. The leader reports what agents have done, and apply checks the rest. */
 #include <string.h>
 
+#include "conclave/point_link.pb-c.h"
 #include "scheduler/apply/points/apply_points.h"
 #include "scheduler/apply/volumes/apply_written_files.h"
+#include "scheduler/state/backups/backup_change.h"
+#include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/points/rollback_data.h"
 #include "scheduler/state/volumes/volume_change.h"
 
@@ -80,6 +83,8 @@ enum outcome_code apply_volume_job_step(struct apply *a, const Conclave__Log__Vo
         return OUTCOME_OK;
     }
     if (!job->failure) job->failure = c->failure;
+    if (c->failure == CONCLAVE__POINT_LINK__PROGRESS__FAILURE__DAMAGED && volume_job_reads_backups(a->state, job))
+        backup_damage_note(a->state, state_point(a->state, volume_job_item(a->state, job, 0)->point)->role);
     if (volume_job_restores(job)) {
         restore_end(a, job, detail);
         return OUTCOME_OK;

@@ -8,6 +8,7 @@
 
 #include "scheduler/apply/volumes/apply_volumes.h"
 #include "scheduler/apply/volumes/apply_written_files.h"
+#include "scheduler/state/backups/cache_volumes.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/points/points.h"
 
@@ -324,10 +325,12 @@ enum outcome_code apply_agent_inventory(struct apply *a, const Conclave__Log__Ag
     for (size_t i = 0; i < c->n_absent; i++)
         changed |= absence_follow(a, agent, c->absent[i], &restock);
     if (restock) agent_restock(a->state, agent);
+    const uint64_t known = state_volume_count(a->state);
     for (size_t i = 0; i < c->n_found; i++) {
         if (!found_valid(c->found[i]) || !found_is_news(a->state, agent, c->found[i])) continue;
         found_follow(a, agent, c->found[i]);
         changed = true;
     }
+    if (state_volume_count(a->state) > known) cache_volumes_flag(a->state);
     return changed ? OUTCOME_OK : OUTCOME_NO_CHANGE;
 }

@@ -39,6 +39,18 @@ static void repositories_check(const struct state *state, struct alarms *ret) {
     }
 }
 
+static void damage_check(const struct state *state, struct alarms *ret) {
+    struct alarm_quota quota = {0};
+    for (const struct backup_repository *r = NULL; (r = backup_repository_after(state, r));) {
+        if (!r->damaged || !alarm_quota_take(&quota, r->role)) continue;
+        alarms_add(ret, "BACKUP_DAMAGED", 0,
+                   "check the storage, and run conclave backup run; when that succeeds, run conclave backup setup to "
+                   "clear this alarm",
+                   "the target has lost or damaged backups of role %.80s", r->role);
+        alarms_last_about(ret, r->number);
+    }
+}
+
 /* A failed snapshot and an absent machine have their own alarms, so they count here only once the backup is late. */
 static void volumes_check(const struct state *state, uint64_t wall_ms, struct alarms *ret) {
     struct alarm_quota failed = {0}, late = {0};
@@ -83,6 +95,7 @@ void backup_alarms(const struct state *state, uint64_t wall_ms, struct alarms *r
     }
     cluster_state_check(state, wall_ms, ret);
     repositories_check(state, ret);
+    damage_check(state, ret);
     volumes_check(state, wall_ms, ret);
     images_check(state, ret);
     if (*target->test_error) {

@@ -66,7 +66,7 @@ static const char *unprotected_reason(const struct state *state, const struct vo
     if (!setting) setting = stack_protection(state, v->role, volume_stack_name(v));
     if (setting && !setting->enabled) return "x-backup is false";
     if (!volume_has_data(v)) return "it has no usable data; see conclave volume ls";
-    return "it is a cache, or no service writes to it; to back it up, set x-backup: true on the volume";
+    return v->cache ? "it is a cache" : "no service writes to it, and its machine is ephemeral or forgotten";
 }
 
 static void volume_count(struct listing *l, const struct volume_backup_status *status) {

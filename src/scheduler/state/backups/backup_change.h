@@ -11,6 +11,8 @@ void backup_target_derive(struct backup_target *target);         /* after its se
 /* Creates the record if there is none. For a role, backup_limit_fault must have passed. */
 struct backup_repository *backup_repository_use(struct apply *a, const char *role);
 struct backup_repository *backup_repository_change(struct state *state, const struct backup_repository *repository);
+/* Raises the alarm, and makes uploads prove that they do not depend on the damaged data. The repository must exist. */
+void backup_damage_note(struct state *state, const char *role);
 
 /* For both, backup_limit_fault has passed. The caller fills in the point, whose ID is unused, and calls point_join. */
 struct point *volume_backup_add(struct apply *a, const char *role, const char *snapshot);

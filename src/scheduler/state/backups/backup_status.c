@@ -4,12 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/state/backups/backup_groups.h"
 #include "scheduler/state/points/data_plan.h"
 #include "scheduler/state/points/protections.h"
-
-static uint64_t later_of(uint64_t a, uint64_t b) {
-    return a > b ? a : b;
-}
+#include "scheduler/state/wall_time.h"
 
 /* ---- volumes ---- */
 
@@ -50,8 +48,13 @@ enum backup_progress volume_backup_progress(const struct state *state, const str
 static bool volume_is_late(const struct state *state, const struct volume *v, const struct point *backup,
                            uint64_t wall_ms) {
     const struct protection *p = volume_protection(state, v);
-    uint64_t since_ms = later_of(p->since_wall_ms, state_backup_target(state)->since_wall_ms);
-    since_ms = later_of(since_ms, later_of(v->created_wall_ms, backup ? backup->wall_ms : 0));
+    uint64_t since_ms = wall_latest(p->since_wall_ms, state_backup_target(state)->since_wall_ms, wall_ms);
+    since_ms = wall_latest(since_ms, v->created_wall_ms, wall_ms);
+    /* The agent dates a backup. If its clock is ahead, the leader's time of the last snapshot counts. */
+    bool is_misdated = backup && wall_is_in_future(backup->wall_ms, wall_ms);
+    if (is_misdated && !v->upload_point && !*v->snapshot_error)
+        since_ms = wall_latest(since_ms, v->scheduled_wall_ms, wall_ms);
+    if (backup) since_ms = wall_latest(since_ms, backup->wall_ms, wall_ms);
     return wall_ms > protection_next_ms(state, p, protection_next_ms(state, p, since_ms));
 }
 
@@ -65,6 +68,12 @@ void volume_backup_status(const struct state *state, const struct volume *volume
     ret->is_uploading = r && r->lease && r->work == BACKUP_WORK(UPLOAD_VOLUME) && r->subject == volume->number;
     ret->progress = volume_backup_progress(state, volume, ret->error);
     if (*ret->error || !ret->is_late) return;
+    const struct volume *missing = volume->staged_backup ? backup_group_missing(state, volume) : NULL;
+    if (missing) {
+        (void)snprintf(ret->error, sizeof ret->error,
+                       "it is waiting for the backup of volume %.200s, which was captured with it", missing->name);
+        return;
+    }
     const char *cause = backups_suspension(state);
     if (!cause) cause = state_backup_repository(state, CLUSTER_REPOSITORY)->error;
     (void)snprintf(ret->error, sizeof ret->error, "%s", cause);
@@ -77,17 +86,19 @@ const struct point *volume_manifest_backup(const struct state *state, const stru
 /* ---- images and the cluster ---- */
 
 bool image_needs_backup(const struct state *state, const struct image *image) {
-    return !image_backup(state, image);
+    const struct image_backup *backup = image_backup(state, image);
+    return !backup || backup->upload < state_backup_repository(state, image->role)->intact_upload;
 }
 
-uint64_t cluster_backup_due_ms(const struct backup_target *target) {
-    return time_add(later_of(target->written_wall_ms, target->since_wall_ms), CLUSTER_BACKUP_INTERVAL_MS);
+uint64_t cluster_backup_due_ms(const struct backup_target *target, uint64_t wall_ms) {
+    if (wall_is_in_future(target->written_wall_ms, wall_ms)) return wall_ms;
+    return time_add(wall_latest(target->written_wall_ms, target->since_wall_ms, wall_ms), CLUSTER_BACKUP_INTERVAL_MS);
 }
 
 bool cluster_backup_is_late(const struct state *state, uint64_t wall_ms) {
     const struct backup_target *target = state_backup_target(state);
     return target && !state_is_rehearsal(state) &&
-           wall_ms > time_add(cluster_backup_due_ms(target), CLUSTER_BACKUP_INTERVAL_MS);
+           wall_ms > time_add(cluster_backup_due_ms(target, wall_ms), CLUSTER_BACKUP_INTERVAL_MS);
 }
 
 /* ---- pruning ---- */

@@ -27,10 +27,6 @@ static bool claim_precedes(const struct claim *a, const struct claim *b) {
     return a->number < b->number;
 }
 
-bool volume_has_lasting_claim(const struct volume *volume) {
-    return claim_next(volume, NULL) != NULL;
-}
-
 const char *volume_stack_name(const struct volume *volume) {
     const struct claim *best = NULL;
     for (const struct claim *c = NULL; (c = volume_claim_after(volume, c));)

@@ -28,7 +28,6 @@ enum writers_relation {
     WRITERS_OVERLAP
 };
 
-bool volume_has_lasting_claim(const struct volume *volume); /* of anything but a one-off job */
 const char *volume_stack_name(const struct volume *volume); /* "": none */
 void volume_origin(const struct state *state, const struct volume *volume, struct point_origin *ret);
 

@@ -1,0 +1,180 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "backup/storage.h"
+
+#include <curl/curl.h>
+#include <dirent.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "backup/digest.h"
+#include "backup/subprocess.h"
+#include "base/check.h"
+#include "base/clock.h"
+
+#define LISTING_MAX (16u << 20)
+#define TIMEOUT_MS  20000
+
+void storage_ids_parse(const char *listing, const char *prefix, struct storage_ids *ids) {
+    for (const char *at = listing; ids->count < STORAGE_IDS_MAX && (at = strstr(at, prefix));) {
+        at += strlen(prefix);
+        if (strspn(at, "0123456789abcdef") == BACKUP_SNAPSHOT_DIGITS && strchr("\"< \r\n", at[BACKUP_SNAPSHOT_DIGITS]))
+            (void)snprintf(ids->items[ids->count++], sizeof *ids->items, "%.*s", BACKUP_SNAPSHOT_DIGITS, at);
+    }
+}
+
+static char *path_of(struct restic *r, const char *root, const char *relative) {
+    char name[BACKUP_REPOSITORY_NAME_BYTES];
+    return restic_format(r, "%s/%s/%s", root, backup_repository_name(r->request->repository->role, name), relative);
+}
+
+static bool may_continue(const struct restic *r) {
+    return !r->arena->error && (!r->monitor || r->monitor->on_tick(r->monitor->ctx, 0));
+}
+
+static bool directory_list(const char *path, struct buf *output) {
+    DIR *directory = opendir(path);
+    if (!directory) return false;
+    for (const struct dirent *entry = readdir(directory); entry; entry = readdir(directory))
+        (void)buf_printf(output, "/%s\n", entry->d_name);
+    (void)closedir(directory);
+    return true;
+}
+
+/* ---- SFTP ---- */
+
+struct sftp_call {
+    const struct restic *restic;
+    uint64_t deadline_ms;
+};
+
+static bool on_sftp_tick(void *ctx, uint64_t bytes_read) {
+    const struct sftp_call *call = ctx;
+    (void)bytes_read;
+    return may_continue(call->restic) && clock_mono_ms() < call->deadline_ms;
+}
+
+/* A URL contains no quotes, spaces or wildcards (target.c). */
+static bool sftp_run(struct restic *r, const char *verb, const char *relative, struct buf *output) {
+    const char *address = r->url.text + strlen("sftp:");
+    const char *root = strchr(strchr(address, '@'), *address == '/' ? '/' : ':') + 1;
+    char *batch = restic_format(r, "%s/sftp-batch", r->scratch.path), *argv[32] = {"sftp", "-b", batch};
+    FILE *file = fopen(batch, "we");
+    if (!file) return false;
+    (void)fprintf(file, "@cd %s%s\n@%s %s\n", *root == '/' ? "" : "./", path_of(r, root, ""), verb, relative);
+    if (fclose(file) != 0) return false;
+
+    size_t count = 3;
+    for (char *options = restic_format(r, "%s", r->ssh_options); options;) {
+        CHECK(count + 2 < sizeof argv / sizeof *argv);
+        argv[count++] = strsep(&options, " ");
+    }
+    argv[count] = restic_format(r, "[%s]", r->url.host);
+    struct sftp_call call = {r, clock_mono_ms() + TIMEOUT_MS};
+    const struct subprocess process = {.argv = argv,
+                                       .env = (char *[]){NULL},
+                                       .directory = r->scratch.path,
+                                       .output = output,
+                                       .on_tick = on_sftp_tick,
+                                       .ctx = &call};
+    int status = 0;
+    return may_continue(r) && subprocess_run(&process, &status, &(struct err){0}) == 0 && status == 0;
+}
+
+/* ---- S3 and REST ---- */
+
+static size_t on_body(char *data, size_t size, size_t count, void *output) {
+    return buf_append(output, data, size * count) == 0 ? size * count : 0;
+}
+
+static const char *http_root(struct restic *r) {
+    const char *address = strchr(r->url.text, ':') + 1;
+    return strstr(address, "://") ? address : restic_format(r, "https://%s", address);
+}
+
+/* libcurl signs the request, but older versions do not add the hash of the body that S3 requires. */
+static struct curl_slist *s3_sign(struct restic *r, CURL *easy, const char *region) {
+    const char *token = backup_credential(r->request->repository->credentials, "AWS_SESSION_TOKEN");
+    char empty[BACKUP_DIGEST_BYTES];
+    backup_digest("", empty);
+    struct curl_slist *headers = curl_slist_append(NULL, restic_format(r, "x-amz-content-sha256: %s", empty));
+    if (token) (void)curl_slist_append(headers, restic_format(r, "x-amz-security-token: %s", token));
+    curl_easy_setopt(easy, CURLOPT_AWS_SIGV4, restic_format(r, "aws:amz:%s:s3", region ? region : "us-east-1"));
+    return headers;
+}
+
+static bool http_run(struct restic *r, const char *method, const char *url, struct buf *output) {
+    const Conclave__Backup__Credentials *credentials = r->request->repository->credentials;
+    const bool is_s3 = r->url.backend == BACKUP_S3;
+    CURL *easy = curl_easy_init();
+    long status = 0;
+    if (!easy) return false;
+    struct curl_slist *headers = is_s3 ? s3_sign(r, easy, backup_credential(credentials, "AWS_DEFAULT_REGION"))
+                                       : curl_slist_append(NULL, "Accept: application/vnd.x.restic.rest.v2");
+    curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
+    curl_easy_setopt(easy, CURLOPT_URL, url);
+    curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, method);
+    curl_easy_setopt(easy, CURLOPT_PROXY, "");
+    curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)TIMEOUT_MS);
+    curl_easy_setopt(easy, CURLOPT_USERNAME,
+                     backup_credential(credentials, is_s3 ? "AWS_ACCESS_KEY_ID" : "RESTIC_REST_USERNAME"));
+    curl_easy_setopt(easy, CURLOPT_PASSWORD,
+                     backup_credential(credentials, is_s3 ? "AWS_SECRET_ACCESS_KEY" : "RESTIC_REST_PASSWORD"));
+    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
+    curl_easy_setopt(easy, CURLOPT_WRITEDATA, output);
+    if (r->ca_path) {
+        curl_easy_setopt(easy, CURLOPT_CAINFO, r->ca_path);
+        curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+    }
+    if (may_continue(r) && curl_easy_perform(easy) == CURLE_OK)
+        (void)curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_cleanup(easy);
+    curl_slist_free_all(headers);
+    return status == 200 || status == 204;
+}
+
+/* The signature requires sorted and escaped parameters. */
+static const char *s3_listing_url(struct restic *r, const char *directory) {
+    const char *url = path_of(r, http_root(r), directory);
+    if (!*url || r->arena->error) return "";
+    const char *bucket = strchr(strstr(url, "://") + strlen("://"), '/') + 1, *prefix = strchr(bucket, '/') + 1;
+    return restic_format(r, "%.*s?list-type=2&prefix=%s", (int)(prefix - url), url, restic_url_escape(r, prefix));
+}
+
+/* ---- all backends ---- */
+
+static bool listing_read(struct restic *r, const char *directory, struct buf *output) {
+    switch (r->url.backend) {
+    case BACKUP_DIRECTORY:
+        return directory_list(path_of(r, r->url.text, directory), output);
+    case BACKUP_SFTP:
+        return sftp_run(r, "ls -1", directory, output);
+    case BACKUP_S3:
+        return http_run(r, "GET", s3_listing_url(r, directory), output);
+    default:
+        return http_run(r, "GET", path_of(r, http_root(r), directory), output);
+    }
+}
+
+bool storage_list(struct restic *r, const char *directory, struct storage_ids *ret) {
+    struct buf output;
+    buf_init(&output, LISTING_MAX);
+    ret->count = 0;
+    bool is_read = listing_read(r, restic_format(r, "%s/", directory), &output) && buf_append_byte(&output, 0) == 0;
+    if (is_read) storage_ids_parse((const char *)output.data, r->url.backend == BACKUP_REST ? "\"" : "/", ret);
+    buf_done(&output);
+    return is_read;
+}
+
+bool storage_key_remove(struct restic *r, const char *id) {
+    CHECK(backup_snapshot_valid(id));
+    const char *relative = restic_format(r, "keys/%s", id);
+    if (!may_continue(r)) return false;
+    if (r->url.backend == BACKUP_DIRECTORY) return unlink(path_of(r, r->url.text, relative)) == 0;
+    if (r->url.backend == BACKUP_SFTP) return sftp_run(r, "rm", relative, NULL);
+    struct buf output;
+    buf_init(&output, LISTING_MAX);
+    bool is_removed = http_run(r, "DELETE", path_of(r, http_root(r), relative), &output);
+    buf_done(&output);
+    return is_removed;
+}
