@@ -19,7 +19,7 @@
 
 static struct world w;
 static struct {
-    uint64_t now_ms;
+    uint64_t now_ms, ahead_ms;
     struct tracker tracker;
     struct debounce debounce;
     struct buf problems;
@@ -28,7 +28,7 @@ static struct {
 
 static void pass(uint64_t ms) {
     lead.now_ms += ms;
-    make_time(lead.now_ms, lead.now_ms);
+    make_time(lead.now_ms, lead.now_ms + lead.ahead_ms);
 }
 
 static int set_up(void **unused) {
@@ -65,8 +65,8 @@ static uint64_t begin(const struct incident_facts *facts) {
 
 static void end(uint64_t number) {
     const struct incident_entry *e = state_incident_entry(w.state, number);
-    Conclave__Log__IncidentEntry row =
-        incident_row(&(struct incident_facts){e->kind, .cause = e->cause, .machine = e->machine}, 0);
+    Conclave__Log__IncidentEntry row = incident_row(
+        &(struct incident_facts){e->kind, .cause = e->cause, .machine = e->machine}, lead.now_ms - e->begun_wall_ms);
     row.number = number;
     row.has_ended_ago_ms = true;
     rows_apply(&row, 1);
@@ -95,7 +95,7 @@ static void machines_fail(unsigned machines, unsigned seconds) {
             assert_int_equal(tracker_observe(&lead.tracker, &o, lead.now_ms), i < TRACKED_MACHINES);
         }
         tracker_round_end(&lead.tracker, SOURCE_MACHINES, lead.now_ms);
-        tracker_changes(&lead.tracker, w.state, lead.now_ms, lead.now_ms, &changes);
+        tracker_changes(&lead.tracker, w.state, lead.now_ms, lead.now_ms + lead.ahead_ms, &changes);
         if (changes.count) rows_apply(changes.rows, changes.count);
         tracker_proposed(&lead.tracker, lead.now_ms);
     }
@@ -110,6 +110,18 @@ static void a_new_leader_ends_an_entry_with_its_whole_duration(void **unused) {
     tracker_reset(&lead.tracker);
     tracker_adopt(&lead.tracker, w.state, lead.now_ms);
     machines_fail(0, 30);
+    assert_int_equal(incident_entry_duration(state_incident_entry(w.state, 1), lead.now_ms), 40000);
+}
+
+static void a_clock_that_is_set_back_changes_no_duration(void **unused) {
+    (void)unused;
+    lead.ahead_ms = 86400000;
+    machines_fail(1, 20);
+    lead.ahead_ms = 0;
+    pass(0);
+    machines_fail(1, 20);
+    assert_int_equal(state_incident_entry(w.state, 1)->begun_wall_ms, lead.now_ms - 40000);
+    machines_fail(0, 5);
     assert_int_equal(incident_entry_duration(state_incident_entry(w.state, 1), lead.now_ms), 40000);
 }
 
@@ -218,6 +230,7 @@ static void one_alert_follows_a_cause_and_hides_nothing_else(void **unused) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_new_leader_ends_an_entry_with_its_whole_duration, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_clock_that_is_set_back_changes_no_duration, set_up, tear_down),
         cmocka_unit_test_setup_teardown(flapping_causes_one_entry_and_four_commands, set_up, tear_down),
         cmocka_unit_test_setup_teardown(fifty_thousand_failed_agents_cause_two_commands, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_full_class_drops_only_its_own_ended_entries, set_up, tear_down),

@@ -2,6 +2,7 @@
  * Adds and updates the entries of the incident history (state/incidents/history.h). */
 #include "scheduler/apply/apply_notice.h"
 #include "scheduler/state/incidents/history.h"
+#include "scheduler/state/wall_time.h"
 
 #define QUORUM_ALERT_MS 10000 /* as for every other alert */
 
@@ -23,7 +24,12 @@ static bool entry_apply(struct apply *a, const Conclave__Log__IncidentEntry *c) 
     uint64_t number = c->number ? c->number : incident_entry_add(a->state, &facts, wall_before(a, c->begun_ago_ms));
     const struct incident_entry *entry = state_incident_entry(a->state, number);
     if (!entry || entry->kind != c->kind) return false;
-    incident_entry_update(a->state, number, &facts)->count = c->count;
+    struct incident_entry *updated = incident_entry_update(a->state, number, &facts);
+    uint64_t begun_wall_ms = wall_before(a, c->begun_ago_ms);
+    updated->count = c->count;
+    if (wall_is_in_future(begun_wall_ms, entry->begun_wall_ms) ||
+        wall_is_in_future(entry->begun_wall_ms, begun_wall_ms))
+        updated->begun_wall_ms = begun_wall_ms; /* The clock has jumped. */
     if (!c->has_ended_ago_ms) return true;
     incident_entry_end(a->state, number, wall_before(a, c->ended_ago_ms));
     if (c->kind == INCIDENT_QUORUM && incident_entry_duration(entry, a->wall_ms) >= QUORUM_ALERT_MS)

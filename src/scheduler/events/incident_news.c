@@ -2,6 +2,7 @@
 #include "scheduler/events/incident_news.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "wire/utf8.h"
 
@@ -27,19 +28,21 @@ bool incident_start_news(const Conclave__Log__IncidentEntry *row, bool was_activ
         len = snprintf(ret->detail, sizeof ret->detail,
                        "%s with %s%s%.64s: ", row->number ? "Recurring problem" : "Problem",
                        incident_kind_name(row->kind), *row->name ? " " : "", row->name);
-    (void)snprintf(ret->detail + len, sizeof ret->detail - (size_t)len, "%s", row->text);
+    len += snprintf(ret->detail + len, sizeof ret->detail - (size_t)len, "%s", row->text);
+    if (len > EVENT_TEXT_MAX) memcpy(ret->detail + sizeof ret->detail - sizeof "...", "...", sizeof "...");
     (void)utf8_repair(ret->detail);
     return true;
 }
 
 bool incident_end_news(const struct state *state, const Conclave__Log__IncidentEntry *row, struct incident_news *ret) {
-    char duration[32];
+    char duration[32], cause[64] = "";
     if (!row->has_ended_ago_ms || !incident_kind_is_problem(row->kind)) return false;
     const struct incident_entry *entry = incident_entry_find(state, row->kind, row->name, row->subject);
     if (!entry) return false;
     ret->type = EVENT_problem_ended;
-    (void)snprintf(ret->detail, sizeof ret->detail, "The problem with %s%s%.64s (%.48s) ended after %s",
-                   incident_kind_name(row->kind), *row->name ? " " : "", row->name, row->cause,
+    if (row->kind != INCIDENT_ALARM) (void)snprintf(cause, sizeof cause, " (%.48s)", row->cause);
+    (void)snprintf(ret->detail, sizeof ret->detail, "The problem with %s%s%.64s%s ended after %s",
+                   incident_kind_name(row->kind), *row->name ? " " : "", row->name, cause,
                    incident_duration_text(incident_entry_duration(entry, 0), duration));
     (void)utf8_repair(ret->detail);
     return true;

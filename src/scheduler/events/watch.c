@@ -661,9 +661,12 @@ static void tell_lease_end(struct event_watch *w) {
     tell(w, EVENT_lease_ended, w->lock);
 }
 
-static void tell_incident(struct event_watch *w, const Conclave__Log__IncidentEntry *row,
+/* The service may have been removed, and another role may have reused its name. */
+static void tell_incident(struct event_watch *w, const struct state *state, const Conclave__Log__IncidentEntry *row,
                           const struct incident_news *news) {
-    if (row->kind == INCIDENT_SERVICE || row->kind == INCIDENT_JOB) w->next.texts[EVENT_SERVICE] = row->name;
+    bool of_service = row->kind == INCIDENT_SERVICE || row->kind == INCIDENT_JOB;
+    const struct service *service = of_service ? state_service_by_name(state, row->name) : NULL;
+    if (service && !strcmp(service_role(state, service), row->role)) w->next.texts[EVENT_SERVICE] = row->name;
     if (row->kind == INCIDENT_MACHINE) w->next.texts[EVENT_AGENT] = row->subject;
     if (*row->machine) w->next.texts[EVENT_HOST] = row->machine;
     tell(w, news->type, news->detail);
@@ -672,8 +675,9 @@ static void tell_incident(struct event_watch *w, const Conclave__Log__IncidentEn
 static void incident_events(struct event_watch *w, const struct state *state, const Conclave__Log__IncidentChange *c) {
     struct incident_news news;
     for (size_t i = 0; i < c->n_entries; i++) {
-        if (incident_start_news(c->entries[i], w->active_rows >> i & 1, &news)) tell_incident(w, c->entries[i], &news);
-        if (incident_end_news(state, c->entries[i], &news)) tell_incident(w, c->entries[i], &news);
+        if (incident_start_news(c->entries[i], w->active_rows >> i & 1, &news))
+            tell_incident(w, state, c->entries[i], &news);
+        if (incident_end_news(state, c->entries[i], &news)) tell_incident(w, state, c->entries[i], &news);
     }
 }
 

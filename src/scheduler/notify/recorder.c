@@ -24,6 +24,7 @@
 #define FRESH_OUTAGE_MS        15000 /* a problem that appears this soon after its machine has failed began with the failure */
 #define HUNG_DISK_NOTICE_MS    4500 /* a busy master reports a hung disk sooner, and an idle one later */
 #define SILENCE_NOTICE_MS      1250
+#define ALARM_NOTICE_MS        1000  /* half of the time between two looks */
 #define BLOCKED_WRITE_MS       10000 /* plus the election timeouts below; a slower commit counts as a quorum loss */
 #define BLOCKED_WRITE_TIMEOUTS 4
 
@@ -148,15 +149,30 @@ static unsigned master_fault_weight(enum master_fault fault) {
     return fault == MASTER_FAULT_BLOCKED ? 8 : 4;
 }
 
+/* A master syncs its vote on the event loop, so an election silences one whose disk hangs. */
+static bool is_silenced_by_disk(const struct state *state, const struct master_health *master) {
+    if (master->fault != MASTER_FAULT_DOWN && master->fault != MASTER_FAULT_PARTITIONED) return false;
+    uint64_t since_wall_ms = clock_wall_ms() - master->failing_ms;
+    for (const struct incident_entry *e = NULL; (e = incident_entry_after(state, e));) {
+        if (e->master != master->id || e->ended_wall_ms > since_wall_ms + master->failing_ms) continue;
+        if (e->active && !strcmp(e->cause, master_fault_name(MASTER_FAULT_DISK_STALLED))) return true;
+        if (e->ended_wall_ms + MACHINE_DELAY_MS >= since_wall_ms &&
+            !strcmp(e->cause, election_cause_name(ELECTION_DISK_HUNG)))
+            return true;
+    }
+    return false;
+}
+
 static void masters_observe(struct recorder *r, uint64_t now_ms) {
     struct replica_status status;
     char name[24], text[INCIDENT_TEXT_MAX];
     replica_status(r->parts->lead->replica, &status);
     for (unsigned i = 0; i < status.health.count; i++) {
-        const struct master_health *master = &status.health.masters[i];
+        struct master_health *master = &status.health.masters[i];
         const struct replica_peer_status *peer = &status.peers[i];
         if (master->fault <= MASTER_FAULT_RECOVERING) continue;
         bool rejected = master->fault == MASTER_FAULT_DOWN && peer->refused;
+        if (is_silenced_by_disk(r->parts->lead->state, master)) master->fault = MASTER_FAULT_DISK_STALLED;
         (void)snprintf(name, sizeof name, "%" PRIu64, master->id);
         (void)snprintf(text, sizeof text, "the master at %s %s", peer->address,
                        rejected ? "was rejected, because its data directory is empty or outdated"
@@ -243,11 +259,23 @@ static const struct agent *agent_at_fault(const struct recorder *r, const struct
     return secondary && agents_outage(r->parts->agents, secondary).cause ? secondary : NULL;
 }
 
+/* The alarm about a link between two masters also covers the stable period after its repair. */
+static bool is_repaired_link(const struct recorder *r, const struct problem *p) {
+    struct replica_status status;
+    if (strcmp(p->name, "MASTER_LINK_BROKEN") != 0) return false;
+    uint64_t ends = strtoull(p->cause, NULL, 10);
+    replica_status(r->parts->lead->replica, &status);
+    unsigned a = masters_health_index(&status.health, ends >> 32),
+             b = masters_health_index(&status.health, ends & UINT32_MAX);
+    return a < status.health.count && b < status.health.count &&
+           status.health.masters[a].links[b] <= MASTER_LINK_RECOVERING;
+}
+
 static void problem_observe(struct recorder *r, const struct problem *p, uint64_t now_ms) {
     const struct state *state = r->parts->lead->state;
     char subject[INCIDENT_NAME_MAX + 1], text[INCIDENT_TEXT_MAX + 1];
     struct observation o = {.delay_ms = TRACKER_NEVER};
-    if (!problem_entry_key(state, p, subject, &o.facts)) return;
+    if (!problem_entry_key(state, p, subject, &o.facts) || is_repaired_link(r, p)) return;
     const struct agent *agent = agent_at_fault(r, p);
     const struct agent_outage outage = agent ? agents_outage(r->parts->agents, agent) : (struct agent_outage){0};
     if (p->delay_ms != PROBLEM_NEVER) o.delay_ms = p->delay_ms - BEFORE_ALERT_MS + outage.grace_ms;
@@ -258,6 +286,7 @@ static void problem_observe(struct recorder *r, const struct problem *p, uint64_
         (void)snprintf(text, sizeof text, "%.*s", (int)p->advice_at, p->text);
         o.facts.text = text;
         o.facts.cause = p->name;
+        o.age_ms = ALARM_NOTICE_MS;
     } else {
         const struct service *service = state_service_by_name(state, p->name);
         if (!service) return;
@@ -265,6 +294,10 @@ static void problem_observe(struct recorder *r, const struct problem *p, uint64_
         o.facts.cause = p->code ? p->code : "UNAVAILABLE";
         if (outage.age_ms < FRESH_OUTAGE_MS) o.age_ms = outage.age_ms;
         if (outage.cause) o.delay_ms = MACHINE_DELAY_MS + outage.grace_ms;
+        if (outage.cause && !p->dependency) { /* The diagnosis is a forecast, which would mislead in a history. */
+            (void)snprintf(text, sizeof text, "it has a copy or volume on the failed machine %.255s", agent->hostname);
+            o.facts.text = text;
+        }
     }
     (void)tracker_observe(&r->tracker, &o, now_ms);
 }

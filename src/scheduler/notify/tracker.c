@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "scheduler/state/wall_time.h"
 #include "wire/health/agents.h"
 #include "wire/health/masters.h"
 
@@ -37,6 +38,8 @@ struct tracked {
     bool observed; /* in this round */
     bool adopted;  /* and not observed since */
     bool recorded;
+    bool dated;          /* `earlier_ms` is known */
+    uint64_t earlier_ms; /* from the start of its entry to that of this occurrence */
     enum { CHANGE_NONE, CHANGE_WRITE, CHANGE_END } change;
 };
 
@@ -245,8 +248,21 @@ static const struct incident_entry *entry_resolve(struct tracked *item, const st
 }
 
 static bool is_outdated(const struct incident_entry *e, const struct tracked *item) {
-    if (!e || !e->active || (item->kind == INCIDENT_MACHINES && item->count > e->count)) return true;
+    if (!e->active || (item->kind == INCIDENT_MACHINES && item->count > e->count)) return true;
     return strcmp(e->cause, item->cause) != 0 || strcmp(e->machine, item->machine) != 0;
+}
+
+/* Returns the entry's age by the monotonic clock, so that a jump of the wall clock changes no duration. */
+static uint64_t entry_age_ms(struct tracked *item, const struct incident_entry *e, uint64_t age_ms, uint64_t wall_ms) {
+    if (!item->dated && e && wall_ms > e->begun_wall_ms + age_ms)
+        item->earlier_ms = wall_ms - e->begun_wall_ms - age_ms;
+    item->dated = true;
+    return age_ms + item->earlier_ms;
+}
+
+static bool is_misdated(const struct incident_entry *e, uint64_t age_ms, uint64_t wall_ms) {
+    return wall_is_in_future(e->begun_wall_ms + age_ms, wall_ms) ||
+           wall_is_in_future(wall_ms, e->begun_wall_ms + age_ms);
 }
 
 static bool has_ended(const struct tracked *item, uint64_t now_ms) {
@@ -263,8 +279,10 @@ void tracker_changes(struct tracker *t, const struct state *state, uint64_t now_
         if (ret->count == INCIDENT_CHANGES_MAX || !is_due(item)) continue;
         uint64_t age_ms = now_ms - item->first_ms + item->first_age_ms;
         const struct incident_entry *e = entry_resolve(item, state, age_ms, wall_ms);
+        age_ms = entry_age_ms(item, e, age_ms, wall_ms);
+        bool differs = !e || is_outdated(e, item) || is_misdated(e, age_ms, wall_ms);
         bool ends = has_ended(item, now_ms);
-        if (!ends && (now_ms < item->update_due_ms || !is_outdated(e, item))) continue;
+        if (!ends && (now_ms < item->update_due_ms || !differs)) continue;
         const struct incident_facts facts = {item->kind, item->name,    item->subject, item->cause,
                                              item->text, item->machine, item->role,    item->master};
         Conclave__Log__IncidentEntry *row = &ret->rows[ret->count++];

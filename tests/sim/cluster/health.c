@@ -59,10 +59,15 @@ static void leadership_observe(struct cluster *c) {
     for (unsigned i = 0; leader != NULL && i < c->cfg.voters; i++) {
         const struct host *h = &c->hosts[i];
         storing += h->up && !h->disk_hung && h->paused_until_us != PARKED_US && h->harm != HARM_WIPED &&
-                   !health_drops(leader, h, true, PADDING_BYTES) && !health_drops(h, leader, true, PADDING_BYTES);
+                   health_connects(leader, h);
     }
     if (run->fault_count > 0 && leader != run->steady_leader) run->steady_leader = NULL;
-    if (storing > c->cfg.voters / 2 && leader->paused_until_us != PARKED_US) run->quorum_ms = cluster_ms(c);
+    if (leader != NULL && leader->paused_until_us != PARKED_US) {
+        const struct raft *core = &leader->replica->local.core;
+        bool could_commit = storing > c->cfg.voters / 2 && core->commit_index == core_last_index(core);
+        if (could_commit || core->commit_index > run->commit_index) run->quorum_ms = cluster_ms(c);
+        run->commit_index = core->commit_index;
+    }
     if (cluster_ms(c) - run->quorum_ms > run->longest_outage_ms)
         run->longest_outage_ms = cluster_ms(c) - run->quorum_ms;
 }

@@ -44,6 +44,7 @@ struct partial_fault {
     bool inbound, outbound;  /* the affected directions, as seen from `host` */
     uint64_t down_ms, up_ms; /* of a periodic outage */
     uint64_t start_ms;
+    uint64_t first_drop_ms;    /* 0: it has dropped no message yet */
     const char *lost_agent_id; /* of an emptied work directory */
 };
 
@@ -60,8 +61,9 @@ struct health_run {
     uint64_t down_ms[HEALTH_SERVICES]; /* how long the current outage has lasted while there was a leader */
     struct open_alert alerts[HEALTH_ALERTS_MAX];
     unsigned alert_count, alerts_fired;
-    bool grouped;                          /* the webhook gets one alert for each cause */
-    const struct host *steady_leader;      /* NULL if the leader has changed during the faults */
+    bool grouped;                     /* the webhook gets one alert for each cause */
+    const struct host *steady_leader; /* NULL if the leader has changed during the faults */
+    uint64_t commit_index;
     uint64_t quorum_ms, longest_outage_ms; /* when a leader last had a majority with working disks */
     struct arena answers;
 };
@@ -90,6 +92,8 @@ void health_faults_heal(struct cluster *c);
 unsigned health_faults_on(const struct cluster *c, enum runs runs);
 /* Whether a fault drops a message of `len` bytes now. `dialled`: the sender opened the connection. */
 bool health_drops(const struct host *from, const struct host *to, bool dialled, size_t len);
+/* Whether large messages would pass in both directions now. */
+bool health_connects(const struct host *a, const struct host *b);
 /* Cuts the power of a master's or an agent's machine. */
 void health_power_off(struct host *h);
 void health_power_on(struct host *h);

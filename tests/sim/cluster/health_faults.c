@@ -26,12 +26,22 @@ static bool fault_drops(const struct partial_fault *f, const struct host *from, 
 }
 
 bool health_drops(const struct host *from, const struct host *to, bool dialled, size_t len) {
-    const struct health_run *run = from->c->health;
+    struct health_run *run = from->c->health;
     if (run == NULL || from == to || host_place(from) == OPERATOR_PLACE || host_place(to) == OPERATOR_PLACE)
         return false;
-    for (unsigned i = 0; i < run->fault_count; i++)
-        if (fault_drops(&run->faults[i], from, to, dialled, len)) return true;
+    for (struct partial_fault *f = run->faults; f < run->faults + run->fault_count; f++) {
+        if (!fault_drops(f, from, to, dialled, len)) continue;
+        if (f->first_drop_ms == 0) f->first_drop_ms = cluster_ms(from->c);
+        return true;
+    }
     return false;
+}
+
+bool health_connects(const struct host *a, const struct host *b) {
+    const struct health_run *run = a->c->health;
+    for (const struct partial_fault *f = run->faults; a != b && f < run->faults + run->fault_count; f++)
+        if (fault_drops(f, a, b, true, SIZE_MAX) || fault_drops(f, b, a, true, SIZE_MAX)) return false;
+    return true;
 }
 
 unsigned health_faults_on(const struct cluster *c, enum runs runs) {

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "history_judge.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "conclave/incident_api.pb-c.h"
 
-#define TOLERANCE_MS 5000
-#define END_MS       120000u
-#define ENTRIES_MAX  256
+#define TOLERANCE_MS      5000
+#define VISIBLE_OUTAGE_MS 4000
+#define END_MS            120000u
+#define ENTRIES_MAX       256
 
 typedef Conclave__IncidentApi__Entry Entry;
 
@@ -61,7 +61,8 @@ static const char *causes_of(const struct partial_fault *f) {
     case STRIKE_DISK_FULL:
         return master ? "disk-full" : "AGENT_DISK_FULL WORK_FAILS";
     case STRIKE_EMPTIED:
-        return master ? "data-lost" : "unresponsive";
+        /* A master exits at its first rejection, which may come from a follower. */
+        return master ? "data-lost down" : "unresponsive";
     case STRIKE_FROZEN:
     case STRIKE_POWER_OFF:
         return master ? "down" : "unresponsive";
@@ -88,6 +89,15 @@ static uint64_t fault_end_ms(const struct cluster *c, const struct partial_fault
     return f->kind == STRIKE_PERIODIC && phase_ms > f->down_ms ? c->healed_ms - phase_ms + f->down_ms : c->healed_ms;
 }
 
+/* A fault shows from its first dropped message on. An outage between two pings may not show at all. */
+static uint64_t visible_ms(const struct cluster *c, const struct partial_fault *f) {
+    if (f->kind == STRIKE_LARGE_PACKETS && f->first_drop_ms) return c->healed_ms - f->first_drop_ms;
+    uint64_t whole_ms = fault_end_ms(c, f) - f->start_ms, phase_ms = whole_ms % (f->down_ms + f->up_ms);
+    if (f->kind != STRIKE_PERIODIC) return whole_ms;
+    if (f->down_ms < VISIBLE_OUTAGE_MS) return 0;
+    return phase_ms < VISIBLE_OUTAGE_MS ? whole_ms - phase_ms - f->up_ms : whole_ms;
+}
+
 static void span_add(struct span *s, const struct verdict_input *in, const Entry *e) {
     uint64_t begin_ms = e->begun_wall_ms - in->epoch_ms, end_ms = begin_ms + e->duration_ms;
     if (s->entries++ == 0 || begin_ms < s->begin_ms) s->begin_ms = begin_ms;
@@ -97,10 +107,10 @@ static void span_add(struct span *s, const struct verdict_input *in, const Entry
 }
 
 static void duration_check(struct cluster *c, const char *what, const char *where, uint64_t recorded_ms,
-                           uint64_t true_ms) {
+                           uint64_t least_ms, uint64_t true_ms) {
     cluster_say(c, NULL, "HISTORY %s on %s lasted %u ms, recorded %u ms", what, where, (unsigned)true_ms,
                 (unsigned)recorded_ms);
-    if (llabs((long long)recorded_ms - (long long)true_ms) > TOLERANCE_MS)
+    if (recorded_ms + TOLERANCE_MS < least_ms || recorded_ms > true_ms + TOLERANCE_MS)
         cluster_red(c, "incident-duration", "%s on %s lasted %u ms, but the history has %u ms", what, where,
                     (unsigned)true_ms, (unsigned)recorded_ms);
 }
@@ -132,9 +142,9 @@ static void fault_judge(const struct verdict_input *in, const struct partial_fau
         span_add(&span, in, e);
     }
     uint64_t end_ms = fault_end_ms(in->c, f);
-    if (other != NULL &&
-        llabs((long long)(fault_end_ms(in->c, other) - span.end_ms)) < llabs((long long)(end_ms - span.end_ms)))
-        end_ms = fault_end_ms(in->c, other);
+    uint64_t least_ms = visible_ms(in->c, f);
+    if (other != NULL && fault_end_ms(in->c, other) > end_ms) end_ms = fault_end_ms(in->c, other);
+    if (least_ms == 0 && span.entries == 0) return;
     if (!has_cause)
         cluster_red(in->c, "incident-missing", "%s on %s has no entry with a cause of: %s", strike_names[f->kind],
                     f->host->name, causes_of(f));
@@ -142,7 +152,8 @@ static void fault_judge(const struct verdict_input *in, const struct partial_fau
         cluster_red(in->c, "incident-repeats", "%s on %s has %u entries", strike_names[f->kind], f->host->name,
                     own_entries);
     else
-        duration_check(in->c, strike_names[f->kind], f->host->name, span.end_ms - span.begin_ms, end_ms - f->start_ms);
+        duration_check(in->c, strike_names[f->kind], f->host->name, span.end_ms - span.begin_ms, least_ms,
+                       end_ms - f->start_ms);
 }
 
 static void blame_judge(const struct verdict_input *in) {
@@ -162,7 +173,7 @@ static bool quorum_judge(const struct verdict_input *in, unsigned faulty_masters
         if (strcmp(in->entries[i]->kind, "quorum") == 0 && in->entries[i]->duration_ms > recorded_ms)
             recorded_ms = in->entries[i]->duration_ms;
     if (recorded_ms == 0 && true_ms < 2 * TOLERANCE_MS) return false;
-    duration_check(in->c, "the quorum loss", "the masters", recorded_ms, true_ms);
+    duration_check(in->c, "the quorum loss", "the masters", recorded_ms, true_ms, true_ms);
     return faulty_masters > 1;
 }
 
