@@ -1,1 +1,2 @@
 conclave_pytest(test_drill_rules test_drill_rules.py 600)
+conclave_pytest(test_drill_sites ../containers/test_drill_sites.py 600)
