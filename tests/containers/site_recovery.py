@@ -2,7 +2,7 @@
 """Three installed hosts run examples/shop behind Traefik, and are destroyed. The commands of docs/RECOVERY.md then
 restore the site on three empty hosts with other addresses. Before that, a spare host rehearses the recovery.
 
-Usage: site_recovery.py s3|sftp"""
+Usage: ./dev containers site_recovery s3|sftp"""
 
 import dataclasses
 import json
@@ -11,6 +11,7 @@ import re
 import shlex
 import shutil
 import sys
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import yaml
@@ -44,11 +45,18 @@ def manual_command(part: str, target: Target) -> str:
     return f"env {variables} " + command.replace("URL", shlex.join([target.url, *target.flags]))
 
 
+def on_terminal(host: Machine, command: str, prompt: str, answer: str) -> str:
+    """Types the answer when the prompt appears, and returns the screen."""
+    wait = f"until grep -qsE '{prompt}|Script done' /run/screen; do sleep 0.1; done"
+    return host.run(f"rm -f /run/screen; ({wait}; echo {answer}) | script -qefc {shlex.quote(command)} /run/screen")
+
+
 class Site:
     def __init__(self, bed: Testbed, target: Target, pebble: Pebble):
         assert isinstance(bed.hosts, Installed)
         self.bed, self.hosts, self.target, self.pebble = bed, bed.hosts, target, pebble
         self.key = self.serial = ""
+        self.earlier: dict[str, str] = {}
 
     def _install_restic(self, host: Machine) -> None:
         host.run(f"ln -s {self.bed.where}/restic /usr/bin/restic")
@@ -96,7 +104,7 @@ class Site:
         proxy = without_failover(proxy_file(bed.image)).replace(PEBBLE.directory, self.pebble.directory)
         bed.up("proxy", proxy, "--wait", "5m")
         self.serial = self.pebble.visit(address, SITE, "/health")[0]
-        for customer in CUSTOMERS:
+        for customer in CUSTOMERS[:-1]:
             self._order(customer)
 
     def back_up(self) -> None:
@@ -104,24 +112,33 @@ class Site:
             self._install_restic(host)
         self.bed.cli("backup", "setup", self.target.url, *self.target.flags, "--no-run", **self.target.env)
         self.bed.cli("backup", "run")
+        self.earlier = self.bed.json("backup", "ls")["backups"][0]
+        self._order(CUSTOMERS[-1])
+        self.bed.cli("backup", "run")
         self.key = self.bed.must("backup", "key").strip()
         self._order("too-late")
         assert "shop-db: healthy" in self.bed.must("backup", "test", "shop")
 
     def rehearse(self) -> None:
         spare, command = self._empty_host(LAST_HOST), manual_command("--rehearsal", self.target)
+        status, output = spare.attempt(f"echo {self.key} | " + command.replace("--rehearsal", ""))
+        assert status == 1 and "seems to be running" in output, output
         production = ", ".join(host.address for host in self.hosts.masters)
         chain = f"type filter hook output priority 0; ip daddr {{ {production} }} counter"
         spare.run(f"nft 'add table ip watch; add chain ip watch out {{ {chain}; }}'")
         for key, flags, error in ("0" * 32, "", "recovery key"), (self.key, "--from 30d", "has no backup from"):
             status, output = spare.attempt(f"echo {key} | {command} {flags}")
             assert status == 1 and error in output, output
-        backup = self.bed.json("backup", "ls")["backups"][0]["id"]
-        spare.run(f"echo {self.key} | {command} --from {backup}")
+        # One variant selects the earlier backup by its time, and the other by its ID.
+        taken = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(int(self.earlier["created_wall_ms"]) // 1000))
+        selector = taken if isinstance(self.target, Sftp) else self.earlier["id"]
+        screen = on_terminal(spare, f"{command} --from {selector}", "Recovery key:", self.key)
+        assert f"from backup {self.earlier['id'][:12]}" in screen and self.key not in screen, screen
+        assert self.earlier["id"][:12] in spare.run("conclave backup ls")
         assert spare.run("cat /etc/conclave/ca.pem") not in (self.bed.where / "ca.pem").read_text()
-        spare.run(manual_command("--missing", self.target) + " --yes")
+        on_terminal(spare, manual_command("--missing", self.target), "Continue", "y")
         spare.run(manual_command("restart", self.target) + " --wait 2m")
-        assert spare.run(f"conclave task exec shop-db.1 -- sh -c {shlex.quote(ORDERS)}").split() == CUSTOMERS
+        assert spare.run(f"conclave task exec shop-db.1 -- sh -c {shlex.quote(ORDERS)}").split() == CUSTOMERS[:-1]
         assert "packets 0 " in spare.run("nft list table ip watch")
         self._destroy(spare)
 

@@ -13,7 +13,7 @@
 #include "cli/service/stack_client.h"
 #include "cli/service/stack_roles.h"
 #include "cli/term/interrupt.h"
-#include "wire/backup_test.h"
+#include "services/spec/backup_test.h"
 
 #define POLL_MS         200
 #define STABLE_MS       3000 /* a service without a health check is ready before it has opened its data */

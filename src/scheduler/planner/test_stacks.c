@@ -7,7 +7,7 @@
 #include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/services/stacks.h"
 #include "scheduler/state/wall_time.h"
-#include "wire/backup_test.h"
+#include "services/spec/backup_test.h"
 
 #define PROPOSALS_MAX 32 /* in one step */
 
@@ -42,7 +42,7 @@ static bool services_remove(const struct point_policy *policy, const struct stat
     return left == 0;
 }
 
-/* A volume that a user has mounted in another service is kept. An absent machine deletes its volumes when it returns. */
+/* A volume that another service has mounted is kept. An absent machine deletes its volumes when it returns. */
 static bool volumes_purge(const struct point_policy *policy, const struct state *state,
                           const struct protection *lease) {
     unsigned left = 0;

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "scheduler/apply/points/apply_points.h"
-#include "wire/backup_test.h"
+#include "services/spec/backup_test.h"
 
 static const char *stack_of(const Conclave__Log__ProtectionSet *c) {
     return c->stack ? c->stack : "";

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The name of the temporary stack of conclave backup test, which both the CLI and the masters must recognize. */
-#ifndef CONCLAVE_WIRE_BACKUP_TEST_H
-#define CONCLAVE_WIRE_BACKUP_TEST_H
+#ifndef CONCLAVE_SERVICES_SPEC_BACKUP_TEST_H
+#define CONCLAVE_SERVICES_SPEC_BACKUP_TEST_H
 
 #include <stdbool.h>
 #include <string.h>
