@@ -10,6 +10,7 @@
 #define GROUP_PASSES 8 /* over all services, which bounds the time on the state thread */
 
 struct cost {               /* the most important member first */
+    uint32_t separated;     /* volumes that the writers also need, and that are on other machines */
     uint64_t lacking_bytes; /* not a reason to reject a machine, because it may be able to delete restore points */
     bool is_full;           /* a writer fits only after other tasks have ended */
     uint32_t volumes;
@@ -79,18 +80,32 @@ static bool misfit_report(const struct service *service, const struct agent *age
                              service->name, agent->hostname, problem, why.what ? why.what : "");
 }
 
-/* Sets *ret_full if a writer fits only after other tasks have ended. */
+/* A volume that was blocked or whose restore failed is recovered after the others, and must then join them. */
+static uint32_t volumes_elsewhere(const struct state *state, const struct claim *writer, const struct policy *policy,
+                                  const struct agent *agent) {
+    const char *role = state_volume(state, writer->volume)->role;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < policy->mount_count; i++) {
+        const struct claim *claim = state_claim(state, role, policy->mounts[i].name, writer->service, writer->index);
+        const struct agent *home = claim ? volume_agent(state, state_volume(state, claim->volume)) : NULL;
+        count += home && home != agent && !agent_given_up(home);
+    }
+    return count;
+}
+
+/* Also raises the cost of a machine on which a writer could not start immediately. */
 static bool writers_fit(const struct state *state, const struct volume *volume, const struct agent *agent,
-                        bool *ret_full, struct data_obstacle *obstacle) {
+                        struct cost *cost, struct data_obstacle *obstacle) {
     for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));) {
         const struct slot *slot = state_slot(state, claim->slot);
         if (!slot) continue;
         const struct service *service = state_service(state, slot->service);
         const struct version *version = state_version(state, service->version);
         if (!policy_mount(&version->policy, volume->name)) continue;
+        cost->separated += volumes_elsewhere(state, claim, &version->policy, agent);
         const struct placement why = placement_without_volumes(state, version, agent);
         if (why.misfit == MISFIT_FULL)
-            *ret_full = true;
+            cost->is_full = true;
         else if (why.misfit != MISFIT_NONE)
             return misfit_report(service, agent, why, obstacle);
     }
@@ -115,6 +130,7 @@ static uint64_t bytes_lacking(const struct state *state, const struct loss_previ
 }
 
 static bool is_cheaper(struct cost a, struct cost b) {
+    if (a.separated != b.separated) return a.separated < b.separated;
     if (a.lacking_bytes != b.lacking_bytes) return a.lacking_bytes < b.lacking_bytes;
     if (a.is_full != b.is_full) return b.is_full;
     return a.volumes < b.volumes;
@@ -130,7 +146,7 @@ static void candidate_try(const struct state *state, const struct loss_preview *
     if (!is_cheaper(cost, *best_cost)) return;
     cost.lacking_bytes = bytes_lacking(state, agents, agent, p);
     for (size_t i = 0; i < command.n_volumes && is_cheaper(cost, *best_cost); i++)
-        if (!writers_fit(state, state_volume(state, p->volumes[i]), agent, &cost.is_full, &p->obstacle)) return;
+        if (!writers_fit(state, state_volume(state, p->volumes[i]), agent, &cost, &p->obstacle)) return;
     if (!is_cheaper(cost, *best_cost)) return;
     command.agent = agent->number;
     if (!data_plan_of_recovery(state, &command, &plan)) {
@@ -143,7 +159,7 @@ static void candidate_try(const struct state *state, const struct loss_preview *
 
 bool recovery_place(const struct state *state, const struct loss_preview *agents, const struct volume *lost,
                     struct recovery_placement *ret) {
-    struct cost best_cost = {UINT64_MAX, true, UINT32_MAX};
+    struct cost best_cost = {UINT32_MAX, UINT64_MAX, true, UINT32_MAX};
     *ret = (struct recovery_placement){.command = CONCLAVE__LOG__VOLUME_RECOVER__INIT};
     ret->command.volumes = ret->volumes;
     ret->command.points = ret->points;
