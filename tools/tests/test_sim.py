@@ -103,12 +103,12 @@ class Face(unittest.TestCase):
 
     def test_the_gate_is_so_many_valid_seeds_in_each_mode_and_size(self):
         self.share = {"invalid": 4}
-        code, sums, _ = self.face("gate", "--valid", "3900")
-        self.assertEqual((code, [(s["voters"], s["mode"]) for s in sums]), (0, [(v, m) for v in (3, 5) for m in "abcdefghijklm"]))
+        code, sums, _ = self.face("gate", "--valid", "4500")
+        self.assertEqual((code, [(s["voters"], s["mode"]) for s in sums]), (0, [(v, m) for v in (3, 5) for m in "abcdefghijklmno"]))
         self.assertTrue(all(s["valid"] >= 300 for s in sums))
         self.assertEqual(len(self.asked), len(set(self.asked)))
-        self.assertEqual((self.face("gate", "--valid", "3900")[0], self.asked), (0, []))
-        self.face("gate", "--valid", "3900", "--fresh")
+        self.assertEqual((self.face("gate", "--valid", "4500")[0], self.asked), (0, []))
+        self.face("gate", "--valid", "4500", "--fresh")
         self.assertEqual(len(self.asked), len(set(self.asked)))
         self.assertEqual(len(self.asked), 104)
 

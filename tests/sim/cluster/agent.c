@@ -5,6 +5,7 @@
 
 #include "agent/lifecycle/disk_limits.h"
 #include "agent/lifecycle/host_watch.h"
+#include "backups/agent_jobs.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/ipv4.h"
@@ -323,6 +324,7 @@ static int parts_open(struct sim_agent *a, struct machine *m, struct err *err) {
                                           .profile = &a->profile,
                                           .masters = a->config.masters,
                                           .master_n = a->config.master_n,
+                                          .on_other_frame = agent_jobs_take,
                                           .on_gone = on_gone,
                                           .on_fatal = on_masters_fatal,
                                           .ctx = a};
@@ -354,6 +356,7 @@ static int parts_open(struct sim_agent *a, struct machine *m, struct err *err) {
     rc = engine_open(&engine, &a->engine, err);
     if (rc != 0) return rc;
     rc = uplink_connect(a->uplink, a->engine, a->volumes, err);
+    if (rc == 0 && m->h->c->cfg.mode == MODE_BACKUPS) agent_jobs_start(a);
     if (rc != 0 || a->strays.n == 0) return rc;
     CHECK(uv_timer_init(loop, &a->strays_timer) == 0);
     a->strays_timer.data = a;

@@ -46,13 +46,13 @@ static void on_end(void *ctx, enum pipe_end why) {
     free(ctx);
 }
 
-/* Only the health checker has such requests. In the other modes, callers take the NULL for a lack of memory. */
+/* Masters send requests only under the health checker. Otherwise they take the NULL for a lack of memory. */
 struct http_client *http_client_start(struct net *net, const struct http_client_request *request, http_client_done done,
                                       void *ctx) {
     static const struct pipe_callbacks callbacks = {.on_message = on_message, .on_timer = on_failure, .on_end = on_end};
     struct exchange_request head = {0};
     (void)net;
-    if (shim_host->c->health == NULL) return NULL;
+    if (shim_host->c->health == NULL && shim_host->runs != RUNS_FRAMEWORK) return NULL;
     struct host *server = world_host(shim_host->c, request->address);
     struct http_client *client = malloc(sizeof *client);
     CHECK(server != NULL && client != NULL);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "backups/offsite.h"
 #include "base/check.h"
 #include "scheduler/state/drain.h"
 #include "batches.h"
@@ -270,6 +271,7 @@ void world_harm(struct cluster *c) {
     if (c->world->copies != NULL) owner_round(c);
     if (c->cfg.mode == MODE_VOLUMES) kept_round(c);
     if (c->cfg.mode == MODE_UNDO) undo_round(c);
+    if (c->cfg.mode == MODE_BACKUPS) offsite_round(c);
     if (c->world->attempts != NULL) batches_round(c);
     if (c->world->exclusive != NULL) exclusive_round(c);
     if (c->world->revisions != NULL) revisions_round(c);
@@ -338,6 +340,7 @@ void world_heal(struct cluster *c) {
     if (w->revisions != NULL) revisions_end(c);
     if (c->cfg.mode == MODE_VOLUMES) kept_end(c);
     if (c->cfg.mode == MODE_UNDO) undo_end(c);
+    if (c->cfg.mode == MODE_BACKUPS) offsite_end(c);
     if (w->kept != NULL || w->exclusive != NULL) {
         maintenance_clear(c); /* a restore may have brought windows and drains back */
         operator_undrains(c);

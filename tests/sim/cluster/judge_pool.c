@@ -33,7 +33,7 @@ void judge_pool(struct host *h) {
     struct cluster *c = h->c;
     struct err err;
     if (c->red || c->world == NULL || h->die_planned) return;
-    if (c->cfg.mode == MODE_UNDO && c->steps % 31 != 0) return; /* these checks would take half of its time */
+    if (cluster_keeps_points(c) && c->steps % 31 != 0) return; /* these checks would take half of its time */
     if (pool_check(h->pool, &err)) cluster_red(c, "pool_follows_state", "%s: %s", h->name, err.text);
     if (planner_check(h->planner, &err)) cluster_red(c, "planner_misses_nothing", "%s: %s", h->name, err.text);
     if (batch_queue_check(h->batch_queue, &err)) cluster_red(c, "planner_misses_nothing", "%s: %s", h->name, err.text);

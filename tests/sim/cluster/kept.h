@@ -42,7 +42,7 @@ struct shelf { /* the volumes of one work directory; they outlive crashes and po
     const struct machine *machine;
     const struct work *work;
     struct directory directories[NAME_COUNT];
-    struct point_keeper *keeper; /* of its latest agent process; NULL except in mode m */
+    struct point_keeper *keeper; /* of its latest agent process; NULL except in modes m and n */
 };
 
 struct tenant { /* a launch of a copy or a run */
@@ -56,6 +56,7 @@ struct tenant { /* a launch of a copy or a run */
     uint64_t release;        /* the number that its command begins with, in mode m */
     struct shelf *shelf;
     bool runs;
+    bool forgotten; /* with its agent, in mode n */
 };
 
 struct written {  /* what a slot must find in a volume */
@@ -67,7 +68,7 @@ struct written {  /* what a slot must find in a volume */
 struct keeping {
     struct shelf *shelves; /* also those that were lost */
     struct tenant *tenants;
-    struct undo *undo; /* NULL except in mode m, which has its own judge and owner */
+    struct undo *undo; /* NULL except in modes m and n, which have their own judge and owner */
     /* kept_judge.c */
     struct position judged;
     struct command_batch *batch;

@@ -314,7 +314,7 @@ struct volumes *volumes_open(const struct volumes_options *options) {
     v->options = *options;
     v->machine = world_machine(shim_host);
     v->shelf = cluster_of(v)->world->kept != NULL ? shelf_of(v->machine) : &bare;
-    if (cluster_of(v)->cfg.mode == MODE_UNDO) v->shelf->keeper = point_keeper_open(v->shelf, &v->options);
+    if (cluster_keeps_points(cluster_of(v))) v->shelf->keeper = point_keeper_open(v->shelf, &v->options);
     arena_init(&v->arena, ARENA_BYTES);
     world_soon(shim_host, TICK_US, tick, v);
     return v;

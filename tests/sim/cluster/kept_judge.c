@@ -68,12 +68,13 @@ static void judge_directory(struct cluster *c, const struct tenant *t, enum name
     }
 }
 
-/* Only an agent's lock can keep a copy from one that a restore has forgotten. */
+/* Only an agent's lock can keep a copy from one that a restore has forgotten. The same applies to
+ * the copies of a forgotten agent that returns. */
 static void judge_writers(struct cluster *c, const struct tenant *t) {
     const struct keeping *kept = c->world->kept;
     for (const struct tenant *other = kept->tenants; other != NULL; other = other->next)
-        if (other->runs && other->shelf == t->shelf && other->app == t->app && other->slot == t->slot &&
-            (other->writes & t->writes) != 0 &&
+        if (other->runs && !other->forgotten && other->shelf == t->shelf && other->app == t->app &&
+            other->slot == t->slot && (other->writes & t->writes) != 0 &&
             restore_forgot(c->world, other->launch) == restore_forgot(c->world, t->launch))
             cluster_red(c, "one_writer", "%s starts on %s, where %s still writes", t->id, t->shelf->machine->h->name,
                         other->id);

@@ -21,7 +21,7 @@
 typedef Conclave__Log__MachineName MachineName;
 
 static bool is_on(const struct cluster *c) {
-    if (c->cfg.mode == MODE_UNDO) return false;
+    if (cluster_keeps_points(c)) return false;
     return c->world != NULL && c->health == NULL && c->cfg.seed % 3 == 0;
 }
 

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "health.h"
+#include "voters/placement.h"
 
 #define AGENT_TIMEOUT_MS     5000
 #define FRAMEWORK_TIMEOUT_MS 8000
@@ -79,6 +80,7 @@ int master_start(struct host *h, const struct replica_config *replica, struct er
         p->config.agent_timeout_ms = h->c->health->agent_timeout_ms;
         p->config.brake.hold_ms = DEFAULT_BRAKE_MS;
     }
+    if (h->c->cfg.mode == MODE_VOTERS) placement_configure(h, &p->config);
     address_set(h, HTTP_PORT, &p->config.http_listen, p->config.http_advertise);
     address_set(h, LINK_PORT, &p->config.link_listen, p->config.link_advertise);
     snprintf(p->config.hostname, sizeof p->config.hostname, "%s", h->name);

@@ -15,6 +15,8 @@
  *   k revisions mode d with a stack that is deployed, rolled back and removed (revisions.h)
  *   l failover  random stacks with x-failover, which must survive any machine while their alarm is off (failover.h)
  *   m undo      mode d with a stack whose data is snapshotted, restored, removed and rolled back (undo.h)
+ *   n backups   mode d with volumes that are backed up, pruned, lost and recovered (backups/offsite.h)
+ *   o voters    masters that are lost and return, while the leader chooses the voters
  *
  * In modes a to h masters crash, disks fail, clocks drift, and the membership changes: in a and c rarely, so that what
  * they are made for stays what they mostly do. */
@@ -24,6 +26,7 @@
 
 #include "../../lib/child_run.h"
 #include "../../mutants/mutant.h"
+#include "backups/offsite.h"
 #include "batches.h"
 #include "conditions.h"
 #include "exclusive.h"
@@ -169,6 +172,7 @@ static void nemesis_run(struct cluster *c) {
         host_start(&c->hosts[i]);
     if (nemesis_one_in(c, 3)) nemesis_clocks(c);
     if (c->cfg.mode == MODE_TASKS && c->cfg.seed % 4 == 0) world_opening(c);
+    if (c->cfg.mode == MODE_BACKUPS) offsite_opening(c);
     uint64_t end_ms = cluster_ms(c) + (c->cfg.mode == MODE_UNDO ? UNDO_RUN_MS : RUN_MS);
     for (unsigned round = 0; !c->red && cluster_ms(c) < end_ms; round++) {
         switch (c->cfg.mode) {
@@ -186,6 +190,7 @@ static void nemesis_run(struct cluster *c) {
         case MODE_LEASES:
         case MODE_REVISIONS:
         case MODE_UNDO:
+        case MODE_BACKUPS:
             tasks_round(c);
             break;
         default:
@@ -208,6 +213,7 @@ static void nemesis_seed(struct cluster *c) {
 static bool enough(const struct cluster *c) {
     if (c->cfg.mode == MODE_OVERLOAD) return true; /* it fails if its flood did nothing */
     if (c->cfg.mode == MODE_FAILOVER) return true; /* its figures show how often each answer was given */
+    if (c->cfg.mode == MODE_VOTERS) return true;
     if (c->health != NULL) return cluster_ms(c) >= HEALTH_ASK_MS;
     return cluster_ms(c) >= 30000 && c->leader_changes >= 3 && c->acked >= 200 && c->crashes >= 1;
 }
@@ -225,6 +231,8 @@ static void seed_here(const struct cluster_config *cfg, struct verdict *ret) {
             failover_seed(&c);
         else if (cfg->mode == MODE_OVERLOAD)
             overload_seed(&c);
+        else if (cfg->mode == MODE_VOTERS)
+            voters_seed(&c);
         else
             nemesis_seed(&c);
         judge_end(&c);

@@ -155,7 +155,7 @@ void nemesis_pause(struct cluster *c) {
 }
 
 uint64_t nemesis_rate(const struct cluster *c, uint64_t ppm) {
-    if (c->cfg.mode != MODE_LEASES) return ppm;
+    if (c->cfg.mode != MODE_LEASES && c->cfg.mode != MODE_BACKUPS) return ppm;
     return ppm < RATE_SLOW_PPM ? RATE_SLOW_PPM : ppm > RATE_FAST_PPM ? RATE_FAST_PPM : ppm;
 }
 

@@ -20,7 +20,7 @@ _Static_assert(FRAMEWORKS_MAX <= ROLES, "each framework has a role");
 
 static bool has_quotas(const struct cluster *c) {
     if (c->cfg.mode == MODE_BATCHES) return c->cfg.seed % 3 != 0;
-    if (c->cfg.mode == MODE_REVISIONS || c->cfg.mode == MODE_UNDO) return false;
+    if (c->cfg.mode == MODE_REVISIONS || cluster_keeps_points(c)) return false;
     return c->cfg.seed % 3 == 1 && c->cfg.mode != MODE_VOLUMES && c->cfg.mode != MODE_LEASES;
 }
 

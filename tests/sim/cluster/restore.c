@@ -16,17 +16,21 @@ void restore_plan(struct cluster *c) {
     c->world->no_launches = true; /* what frameworks are told after a restore is not judged here */
 }
 
+void restore_save(struct state *state, struct buf *ret) {
+    buf_init(ret, BACKUP_BYTES_MAX);
+    state_snapshot_begin(state);
+    for (bool end = false; !end;)
+        CHECK(state_snapshot_more(state, 1u << 20, ret, &end) == 0);
+    state_snapshot_end(state);
+}
+
 void restore_backup(struct cluster *c) {
     struct restore *restore = &c->world->restore;
     struct host *leader = nemesis_leader(c);
     if (leader == NULL || leader->applied == 0 || leader->applied != leader->entry_index) return;
     struct host *before = shim_enter(leader);
     restore->backup_index = leader->applied;
-    buf_init(&restore->backup, BACKUP_BYTES_MAX);
-    state_snapshot_begin(leader->state);
-    for (bool end = false; !end;)
-        CHECK(state_snapshot_more(leader->state, 1u << 20, &restore->backup, &end) == 0);
-    state_snapshot_end(leader->state);
+    restore_save(leader->state, &restore->backup);
     shim_enter(before);
 }
 

@@ -42,6 +42,7 @@ struct undo {
     uint64_t job_last;       /* the owner numbers its jobs */
     uint64_t abandoned_last; /* the last job before the masters were restored */
     uint64_t release;        /* that the reader is expected to run */
+    struct offsite *offsite; /* backups/offsite.h; NULL except in mode n, which has its own owner */
 };
 
 /* ---- undo_agent.c; link, run and report accept NULL ---- */
@@ -70,5 +71,13 @@ void undo_new(struct cluster *c);
 void undo_round(struct cluster *c);
 void undo_ambush(struct cluster *c, const struct volume *volume, enum strike at);
 void undo_end(struct cluster *c);
+
+#define UNDO_REQUEST(c, ...) undo_request((c), COMMAND(__VA_ARGS__)->message)
+void undo_request(struct cluster *c, Conclave__Log__Command *command);
+const struct state *undo_state(const struct cluster *c);
+Conclave__Services__Spec *undo_spec(enum app app, uint64_t release, bool exits, struct arena *arena);
+void undo_time_pass(struct cluster *c, uint64_t ms);
+/* Runs until the condition holds twice in a row under a current leader. Returns false if the seed has failed. */
+bool undo_await(struct cluster *c, bool (*is_done)(struct cluster *c), const char *what);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "agent/link/hello.h"
 #include "agent/volumes/volumes.h"
+#include "backups/offsite.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "scheduler/planner/volume_job_plan.h"
@@ -37,7 +38,7 @@ struct point_keeper {
 struct stored_point *stored_point_find(struct undo *undo, uint64_t id) {
     for (unsigned i = undo->point_count; i-- > 0;)
         if (undo->points[i].message->id == id) return &undo->points[i];
-    return NULL;
+    return undo->offsite == NULL ? NULL : offsite_point_find(undo->offsite, id);
 }
 
 static struct directory *directory_of(const struct point_keeper *k, const Conclave__PointLink__Target *target) {
@@ -111,6 +112,11 @@ static void work_end(struct point_keeper *k, struct order_work *w, bool succeede
     k->has_news = true;
 }
 
+/* In mode n, the first backup after healing must succeed. */
+static bool fails_by_chance(const struct point_keeper *k, unsigned permille) {
+    return (k->undo->offsite == NULL || k->undo->ambushes) && cluster_chance(k->c, permille);
+}
+
 static bool has_target(const struct point_keeper *k, const Conclave__PointLink__Target *target) {
     return directory_lives(directory_of(k, target), target->mark.data);
 }
@@ -118,7 +124,7 @@ static bool has_target(const struct point_keeper *k, const Conclave__PointLink__
 static void snapshot_run(struct point_keeper *k, const Conclave__PointLink__SnapshotOrder *o) {
     struct order_work *w = work_of(k, o->job, NULL);
     if (w == NULL || k->c->now_us < w->end_us) return;
-    bool exists = stored_point_find(k->undo, o->items[0]->point) != NULL, possible = !cluster_chance(k->c, 100);
+    bool exists = stored_point_find(k->undo, o->items[0]->point) != NULL, possible = !fails_by_chance(k, 100);
     for (size_t i = 0; i < o->n_items; i++)
         possible &= has_target(k, o->items[i]->volume);
     for (size_t i = 0; i < o->n_items && possible && !exists; i++) {
@@ -182,9 +188,11 @@ static void restore_run(struct point_keeper *k, const RestoreOrder *o) {
     if (o->step == RESTORE_STEP(INSTALL)) {
         d->torn = false;
         work_end(k, w, true);
-    } else if (source_is_served(k, o, source)) {
+    } else if (o->snapshot != NULL && !offsite_judge_download(k->c, source)) {
+        work_end(k, w, false);
+    } else if (o->snapshot != NULL || source_is_served(k, o, source)) {
         bool fits = o->creates ? d->content == 0 : has_target(k, o->volume);
-        work_end(k, w, fits && !source->deleted && !cluster_chance(k->c, 20));
+        work_end(k, w, fits && !source->deleted && !fails_by_chance(k, 20));
     }
 }
 
@@ -265,7 +273,7 @@ int __wrap_hello_make(const struct agent_profile *profile, const struct store *s
                       bool watch_only, struct buf *ret) {
     size_t start = ret->len;
     int rc = __real_hello_make(profile, store, engine, watch_only, ret);
-    if (rc != 0 || shim_host->c->cfg.mode == MODE_UNDO) return rc;
+    if (rc != 0 || cluster_keeps_points(shim_host->c)) return rc;
     Conclave__Link__Hello *hello = conclave__link__hello__unpack(NULL, ret->len - start, ret->data + start);
     CHECK(hello != NULL);
     hello->capabilities &= ~(uint64_t)CAPABILITY_KEEPS_POINTS;

@@ -9,6 +9,7 @@
  *                            and every copy gets its own data back (undo_owner.c). */
 #include <string.h>
 
+#include "backups/offsite.h"
 #include "base/check.h"
 #include "undo.h"
 
@@ -42,6 +43,7 @@ uint64_t undo_tenant_start(struct cluster *c, struct tenant *t) {
         if (t->release == undo->undone_release && d->installed_by == undo->undoing_job)
             cluster_red(c, "rollbacks_restore_data", "%s of the undone release starts on the restored data", t->id);
     }
+    if (undo->offsite != NULL) offsite_judge_start(c, t);
     t->runs = true;
     undo_tenant_write(undo, t);
     undo->migrations += t->app == APP_JOB;
@@ -120,6 +122,7 @@ void undo_judge(struct host *h, const Conclave__Log__Command *m) {
     bool purges = (m->volume_remove != NULL && m->volume_remove->purge) ||
                   (m->point_remove != NULL && m->point_remove->reason == POINT_REMOVAL(PURGE));
     size_t count;
+    if (undo->offsite != NULL) offsite_judge(h, m);
     const struct touched_record *changed = state_changed(h->state, &count);
     for (size_t i = 0; i < count; i++) {
         if (changed[i].kind == RECORD_VOLUME_JOB) job_follow(h->c, h->state, changed[i].record);

@@ -14,8 +14,6 @@
 #define SHARDS       2
 #define SHOP         .stack = (char *)"shop", .role = (char *)"*"
 
-#define REQUEST(c, ...) request((c), COMMAND(__VA_ARGS__)->message)
-
 __typeof__(state_new) __real_state_new; /* the wrapper would give the state to a master */
 
 struct contents { /* of the database's two volumes, and of each shard's */
@@ -34,27 +32,27 @@ void undo_new(struct cluster *c) {
     CHECK(undo_of(c) != NULL);
 }
 
-static void request(struct cluster *c, Conclave__Log__Command *command) {
+void undo_request(struct cluster *c, Conclave__Log__Command *command) {
     command->principal = (char *)"";
     host_command(nemesis_leader(c), command);
 }
 
 /* Without a leader, the owner sees an empty state. */
-static const struct state *state_of(const struct cluster *c) {
+const struct state *undo_state(const struct cluster *c) {
     static const struct state *empty;
     if (empty == NULL) empty = __real_state_new();
     return nemesis_leader(c) == NULL ? empty : nemesis_leader(c)->state;
 }
 
 static const struct stack_record *shop(const struct cluster *c) {
-    return state_stack(state_of(c), "*", "shop");
+    return state_stack(undo_state(c), "*", "shop");
 }
 
 static const struct volume *volume_after(const struct cluster *c, const struct volume *v) {
-    return state_volume_next(state_of(c), v == NULL ? 0 : v->number);
+    return state_volume_next(undo_state(c), v == NULL ? 0 : v->number);
 }
 
-static void time_pass(struct cluster *c, uint64_t ms) {
+void undo_time_pass(struct cluster *c, uint64_t ms) {
     cluster_run(c, ms);
     if (c->world->calm) nemesis_restart(c, true);
 }
@@ -91,7 +89,7 @@ void undo_ambush(struct cluster *c, const struct volume *volume, enum strike at)
 /* ---- commands ---- */
 
 /* The database and the shards never change. Each release has a new migration, and a reader that waits for it. */
-static Conclave__Services__Spec *spec_make(enum app app, uint64_t release, bool exits, struct arena *arena) {
+Conclave__Services__Spec *undo_spec(enum app app, uint64_t release, bool exits, struct arena *arena) {
     static const char *const keys[APP_COUNT] = {
         "\"volumes\":[\"data:/data\",\"wal:/wal\"]", "\"volumes\":[\"part:/part\"]",
         ("\"volumes\":[\"data:/"
@@ -122,12 +120,12 @@ static void release_put(struct cluster *c, uint64_t ticket, bool exits, bool ato
         conclave__log__service_put__init(put);
         put->name = (char *)app_names[app];
         put->source = (char *)"shop";
-        put->spec = spec_make(app, ticket, exits, &arena);
+        put->spec = undo_spec(app, ticket, exits, &arena);
         put->has_count = app == APP_SHARD;
         put->count = SHARDS;
         put->deployment = &d;
     }
-    REQUEST(c, service_put_all, .n_puts = APP_COUNT, .puts = puts);
+    UNDO_REQUEST(c, service_put_all, .n_puts = APP_COUNT, .puts = puts);
     arena_done(&arena);
 }
 
@@ -137,7 +135,7 @@ static void protect(struct cluster *c) {
     all.enabled = all.has_keep = true;
     all.keep = SNAPSHOTS_KEPT;
     all.schedule = (char *)"*/10 * * * * *";
-    REQUEST(c, protection_set, SHOP, .protections = &list, .n_protections = 1);
+    UNDO_REQUEST(c, protection_set, SHOP, .protections = &list, .n_protections = 1);
 }
 
 static void trash_set(struct cluster *c, uint64_t ms) {
@@ -145,7 +143,7 @@ static void trash_set(struct cluster *c, uint64_t ms) {
     config.has_trash_keep_ms = true;
     config.trash_keep_ms = ms;
     undo_of(c)->short_trash |= ms == SHORT_TRASH_MS;
-    REQUEST(c, config_set, .config = &config);
+    UNDO_REQUEST(c, config_set, .config = &config);
 }
 
 static void snapshot(struct cluster *c, uint64_t ticket) {
@@ -153,27 +151,27 @@ static void snapshot(struct cluster *c, uint64_t ticket) {
     size_t count = 0;
     for (const struct volume *v = NULL; (v = volume_after(c, v)) != NULL;)
         if (volume_has_data(v)) volumes[count++] = v->number;
-    REQUEST(c, volume_snapshot, .job = ++undo_of(c)->job_last, .volumes = volumes, .n_volumes = count,
-            .cause = ticket ? POINT_CAUSE(DEPLOYMENT) : POINT_CAUSE(MANUAL), .has_ticket = true, .ticket = ticket);
+    UNDO_REQUEST(c, volume_snapshot, .job = ++undo_of(c)->job_last, .volumes = volumes, .n_volumes = count,
+                 .cause = ticket ? POINT_CAUSE(DEPLOYMENT) : POINT_CAUSE(MANUAL), .has_ticket = true, .ticket = ticket);
 }
 
 static void roll_back(struct cluster *c, const struct revision *target, bool with_data) {
     uint64_t id = ++undo_of(c)->job_last;
     if (target == NULL) return;
-    REQUEST(c, stack_rollback, SHOP, .to = target->ordinal, .latest = stack_latest(shop(c))->number, .has_job = true,
-            .job = id, .has_with_data = true, .with_data = with_data);
+    UNDO_REQUEST(c, stack_rollback, SHOP, .to = target->ordinal, .latest = stack_latest(shop(c))->number,
+                 .has_job = true, .job = id, .has_with_data = true, .with_data = with_data);
 }
 
 /* One pass of `down -v`. Returns whether every removal is already in the log. */
 static bool down(struct cluster *c, bool purge) {
-    bool done = nemesis_leader(c) != NULL && state_service_count(state_of(c)) == 0;
+    bool done = nemesis_leader(c) != NULL && state_service_count(undo_state(c)) == 0;
     for (enum app app = 0; app < APP_COUNT && !done; app++)
-        REQUEST(c, service_remove, .name = (char *)app_names[app]);
+        UNDO_REQUEST(c, service_remove, .name = (char *)app_names[app]);
     if (!done) return false;
     for (const struct volume *v = NULL; (v = volume_after(c, v)) != NULL;) {
         if (v->phase == VOLUME_MOVING)
-            REQUEST(c, volume_stay, .volume = v->number, .move = v->move, .why = "cancelled");
-        REQUEST(c, volume_remove, .volume = v->number, .has_purge = true, .purge = purge);
+            UNDO_REQUEST(c, volume_stay, .volume = v->number, .move = v->move, .why = "cancelled");
+        UNDO_REQUEST(c, volume_remove, .volume = v->number, .has_purge = true, .purge = purge);
         done &= v->phase == VOLUME_REMOVING;
     }
     return done;
@@ -183,44 +181,44 @@ static bool down(struct cluster *c, bool purge) {
 
 static void deploy_hastily(struct cluster *c, uint64_t choice) {
     protect(c);
-    REQUEST(c, deployment_begin, );
-    time_pass(c, 100);
-    uint64_t ticket = state_last_ticket(state_of(c));
+    UNDO_REQUEST(c, deployment_begin, );
+    undo_time_pass(c, 100);
+    uint64_t ticket = state_last_ticket(undo_state(c));
     snapshot(c, ticket);
-    time_pass(c, 500);
+    undo_time_pass(c, 500);
     release_put(c, ticket, choice % 4 == 0, choice % 3 == 0);
 }
 
 static void point_command(struct cluster *c, uint64_t choice) {
-    const struct point *point = state_point_next(state_of(c), 0);
+    const struct point *point = state_point_next(undo_state(c), 0);
     if (point == NULL) return;
-    for (uint64_t n = choice % state_point_count(state_of(c)); n > 0; n--)
-        point = state_point_next(state_of(c), point->number);
+    for (uint64_t n = choice % state_point_count(undo_state(c)); n > 0; n--)
+        point = state_point_next(undo_state(c), point->number);
     uint64_t id = point->id;
     if (choice % 7 == 0)
-        REQUEST(c, point_remove, .points = &id, .n_points = 1, .reason = POINT_REMOVAL(PURGE));
+        UNDO_REQUEST(c, point_remove, .points = &id, .n_points = 1, .reason = POINT_REMOVAL(PURGE));
     else
-        REQUEST(c, volume_restore, .job = ++undo_of(c)->job_last, .point = id,
-                .new_name = choice % 7 == 1 ? (char *)kept_names[NAME_DUMP] : NULL);
+        UNDO_REQUEST(c, volume_restore, .job = ++undo_of(c)->job_last, .point = id,
+                     .new_name = choice % 7 == 1 ? (char *)kept_names[NAME_DUMP] : NULL);
 }
 
 static void volume_command(struct cluster *c, uint64_t choice) {
     const struct volume *v = volume_after(c, NULL);
     const struct machine *m = &c->world->machines[choice / 100 % c->world->machine_count];
     if (v == NULL) return;
-    for (uint64_t n = choice % state_volume_count(state_of(c)); n > 0; n--)
+    for (uint64_t n = choice % state_volume_count(undo_state(c)); n > 0; n--)
         v = volume_after(c, v);
     if (v->holders > 0)
-        REQUEST(c, volume_move, .volume = v->number, .agent_id = (char *)work_agent_id(m->work));
+        UNDO_REQUEST(c, volume_move, .volume = v->number, .agent_id = (char *)work_agent_id(m->work));
     else
-        REQUEST(c, volume_remove, .volume = v->number, .has_purge = true, .purge = choice % 5 == 0);
+        UNDO_REQUEST(c, volume_remove, .volume = v->number, .has_purge = true, .purge = choice % 5 == 0);
 }
 
 void undo_round(struct cluster *c) {
     uint64_t kind = nemesis_pick(c, 0, 15), choice = nemesis_pick(c, 0, 9999);
     if (!nemesis_may(c, "the owner of the data acts (%" PRIu64 ")", kind) || nemesis_leader(c) == NULL) return;
     const struct stack_record *stack = shop(c);
-    const struct volume_job *job = active_volume_job_after(state_of(c), NULL);
+    const struct volume_job *job = active_volume_job_after(undo_state(c), NULL);
     if (stack == NULL || kind < 3) {
         deploy_hastily(c, choice);
     } else if (kind == 3 || (stack->removed_wall_ms != 0 && kind < 9)) {
@@ -233,9 +231,9 @@ void undo_round(struct cluster *c) {
         volume_command(c, choice);
     } else if (kind == 13) {
         for (unsigned n = 0; n < 6 && !down(c, false); n++)
-            time_pass(c, STEP_MS);
+            undo_time_pass(c, STEP_MS);
     } else if (kind == 14 && job != NULL) {
-        REQUEST(c, volume_job_cancel, .job = job->id);
+        UNDO_REQUEST(c, volume_job_cancel, .job = job->id);
     } else {
         snapshot(c, 0);
     }
@@ -243,9 +241,9 @@ void undo_round(struct cluster *c) {
 
 /* ---- after healing ---- */
 
-static bool await(struct cluster *c, bool (*is_done)(struct cluster *c), const char *what) {
+bool undo_await(struct cluster *c, bool (*is_done)(struct cluster *c), const char *what) {
     for (unsigned ms = 0, streak = 0; !c->red && streak < 2; ms += STEP_MS) {
-        time_pass(c, STEP_MS);
+        undo_time_pass(c, STEP_MS);
         const struct host *leader = nemesis_leader(c);
         bool is_current = leader != NULL && leader->applied == c->applied_max &&
                           state_leader(leader->state)->term == leader->seen_term;
@@ -257,11 +255,11 @@ static bool await(struct cluster *c, bool (*is_done)(struct cluster *c), const c
 
 static bool jobs_have_ended(struct cluster *c) {
     kept_agents_mend(c);
-    return active_volume_job_after(state_of(c), NULL) == NULL;
+    return active_volume_job_after(undo_state(c), NULL) == NULL;
 }
 
 static bool is_stable(struct cluster *c) {
-    for (const struct agent *a = NULL; (a = state_agent_next(state_of(c), a == NULL ? 0 : a->number)) != NULL;)
+    for (const struct agent *a = NULL; (a = state_agent_next(undo_state(c), a == NULL ? 0 : a->number)) != NULL;)
         if (!agent_given_up(a) && !point_agent_check(a, "", &(struct data_obstacle){0})) return false;
     return jobs_have_ended(c) && (shop(c) == NULL || !revision_in_progress(stack_latest(shop(c))));
 }
@@ -270,31 +268,31 @@ static bool stack_runs(struct cluster *c) {
     unsigned running = 0;
     for (const struct tenant *t = c->world->kept->tenants; t != NULL; t = t->next)
         running += t->runs && t->app != APP_JOB && (t->app != APP_READER || t->release == undo_of(c)->release);
-    for (const struct service *s = NULL; (s = state_service_next(state_of(c), s == NULL ? 0 : s->number)) != NULL;)
+    for (const struct service *s = NULL; (s = state_service_next(undo_state(c), s == NULL ? 0 : s->number)) != NULL;)
         if (s->counts.ready != s->count) return false;
     return running == 2 + SHARDS && is_stable(c);
 }
 
 static bool is_purged(struct cluster *c) {
-    if (!down(c, true) || state_volume_count(state_of(c)) > 0) return false;
-    for (const struct point *p = NULL; (p = state_point_next(state_of(c), p == NULL ? 0 : p->number)) != NULL;)
-        REQUEST(c, point_remove, .points = &(uint64_t){p->id}, .n_points = 1, .reason = POINT_REMOVAL(PURGE));
+    if (!down(c, true) || state_volume_count(undo_state(c)) > 0) return false;
+    for (const struct point *p = NULL; (p = state_point_next(undo_state(c), p == NULL ? 0 : p->number)) != NULL;)
+        UNDO_REQUEST(c, point_remove, .points = &(uint64_t){p->id}, .n_points = 1, .reason = POINT_REMOVAL(PURGE));
     for (const struct stored_point *p = undo_of(c)->points; p < undo_of(c)->points + undo_of(c)->point_count; p++)
         if (!p->deleted && !shelf_lost(p->shelf)) return false;
-    return state_point_count(state_of(c)) == 0;
+    return state_point_count(undo_state(c)) == 0;
 }
 
 static void all_purge(struct cluster *c) {
     undo_of(c)->ambushes = false;
-    (void)await(c, jobs_have_ended, "a volume job does not end");
-    (void)await(c, is_purged, "a purge leaves volumes or restore points");
+    (void)undo_await(c, jobs_have_ended, "a volume job does not end");
+    (void)undo_await(c, is_purged, "a purge leaves volumes or restore points");
 }
 
 /* Returns whether the owner's last job has succeeded, or there is no point in another attempt. */
 static bool job_concludes(struct cluster *c, unsigned attempt) {
     if (attempt == ATTEMPTS_MAX) cluster_red(c, "unsettled", "job %" PRIu64 " does not succeed", undo_of(c)->job_last);
-    if (!await(c, is_stable, "a volume job or a revision does not end")) return true;
-    const struct volume_job *job = state_volume_job_by_id(state_of(c), undo_of(c)->job_last);
+    if (!undo_await(c, is_stable, "a volume job or a revision does not end")) return true;
+    const struct volume_job *job = state_volume_job_by_id(undo_state(c), undo_of(c)->job_last);
     return job != NULL && job->phase == VOLUME_JOB_DONE;
 }
 
@@ -315,22 +313,22 @@ struct stage { /* a deployed release and its data */
 
 static struct stage stage_deploy(struct cluster *c) {
     for (unsigned attempt = 0; !c->red; attempt++) {
-        REQUEST(c, deployment_begin, );
-        if (!await(c, is_stable, "the cluster does not settle")) break;
-        uint64_t ticket = state_last_ticket(state_of(c));
+        UNDO_REQUEST(c, deployment_begin, );
+        if (!undo_await(c, is_stable, "the cluster does not settle")) break;
+        uint64_t ticket = state_last_ticket(undo_state(c));
         protect(c);
-        for (unsigned n = 0; state_volume_count(state_of(c)) > 0; n++) {
+        for (unsigned n = 0; state_volume_count(undo_state(c)) > 0; n++) {
             snapshot(c, ticket);
             if (job_concludes(c, n)) break;
         }
         release_put(c, ticket, false, false);
         undo_of(c)->release = ticket + 1;
-        if (!await(c, is_stable, "a revision gets no verdict")) break;
+        if (!undo_await(c, is_stable, "a revision gets no verdict")) break;
         const struct revision *latest = shop(c) == NULL ? NULL : stack_latest(shop(c));
         if (latest != NULL && latest->ticket == ticket && latest->status == REVISION_DEPLOYED) break;
         if (attempt == ATTEMPTS_MAX) cluster_red(c, "unsettled", "a good release is not deployed");
     }
-    if (!await(c, stack_runs, "a deployed release does not run")) return (struct stage){0};
+    if (!undo_await(c, stack_runs, "a deployed release does not run")) return (struct stage){0};
     return (struct stage){undo_of(c)->release, stack_latest(shop(c))->ordinal, contents_read(c)};
 }
 
@@ -346,7 +344,7 @@ static void stage_return(struct cluster *c, const struct stage *wanted, const st
         undo->undoing_job = undo->job_last;
         if (job_concludes(c, attempt) || stack_runs(c)) break;
     }
-    if (!await(c, stack_runs, "the stack does not run after a rollback")) return;
+    if (!undo_await(c, stack_runs, "the stack does not run after a rollback")) return;
     const struct contents now = contents_read(c);
     for (unsigned i = 0; i < 2 + SHARDS; i++)
         if (!content_includes(undo, now.of[i], wanted->contents.of[i]))
@@ -367,7 +365,7 @@ static void scenes_play(struct cluster *c) {
     stage_return(c, &migrated, &old);
     migrated.contents = contents_read(c);
     for (unsigned ms = 0; !c->red && !down(c, false); ms += 20) {
-        time_pass(c, 20);
+        undo_time_pass(c, 20);
         if (ms > SETTLE_MS) cluster_red(c, "unsettled", "the stack is not removed");
     }
     stage_return(c, &migrated, NULL);
@@ -380,9 +378,9 @@ static void commands_under_fire(struct cluster *c) {
     if (c->cfg.seed % 3 == 0) trash_set(c, SHORT_TRASH_MS);
     for (unsigned round = 0; round < 25 && !c->red; round++) {
         undo_round(c);
-        time_pass(c, nemesis_pick(c, 0, 800));
+        undo_time_pass(c, nemesis_pick(c, 0, 800));
         if (restore->planned && round == backup_round) restore_backup(c);
-        time_pass(c, nemesis_pick(c, 0, 1500));
+        undo_time_pass(c, nemesis_pick(c, 0, 1500));
         if (restore->backup_index != 0 && round == restore_round) restore_begin(c);
     }
 }
@@ -395,7 +393,7 @@ void undo_end(struct cluster *c) {
     all_purge(c);
     scenes_play(c);
     commands_under_fire(c);
-    if (!c->red && state_check(state_of(c), &err) != 0) cluster_red(c, "state", "%s", err.text);
+    if (!c->red && state_check(undo_state(c), &err) != 0) cluster_red(c, "state", "%s", err.text);
     all_purge(c);
     if (!c->red) nemesis_heal(c);
 }

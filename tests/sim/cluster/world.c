@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "backups/offsite.h"
 #include "base/check.h"
 #include "failover.h"
 #include "kept.h"
@@ -97,15 +98,19 @@ static void disk_add(struct resources *total) {
     resources_done(&disk);
 }
 
+static void operator_new(struct cluster *c, unsigned place) {
+    struct host *h = machine_new(c, place, RUNS_FRAMEWORK, "op", place - OPERATOR_PLACE);
+    h->up = true;
+    h->life = 1;
+}
+
 /* The health checker has an operator instead of frameworks, and no faults but its own. */
 static void health_world_init(struct cluster *c) {
     *c->world = (struct world){.c = c, .machine_count = (unsigned)rng_between(&c->rng, 3, AGENTS_MAX), .closing = true};
+    if (c->cfg.mode == MODE_VOTERS) c->world->machine_count = 0;
     unsigned last = c->cfg.mode == MODE_OVERLOAD ? FLOODER_PLACE : OPERATOR_PLACE;
-    for (unsigned place = OPERATOR_PLACE; place <= last; place++) {
-        struct host *h = machine_new(c, place, RUNS_FRAMEWORK, "op", place - OPERATOR_PLACE);
-        h->up = true;
-        h->life = 1;
-    }
+    for (unsigned place = OPERATOR_PLACE; place <= last; place++)
+        operator_new(c, place);
 }
 
 void world_new(struct cluster *c) {
@@ -116,13 +121,17 @@ void world_new(struct cluster *c) {
     CHECK(w != NULL);
     c->world = w;
     w->c = c;
-    bool needs_two = c->cfg.mode == MODE_VOLUMES || c->cfg.mode == MODE_LEASES || c->cfg.mode == MODE_UNDO;
+    bool needs_two = c->cfg.mode == MODE_VOLUMES || c->cfg.mode == MODE_LEASES || cluster_keeps_points(c);
     w->machine_count = (unsigned)rng_between(&c->rng, needs_two ? 2 : 1, 3);
     w->framework_count = (unsigned)rng_between(&c->rng, 1, FRAMEWORKS_MAX);
     if (rng_below(&c->rng, 4) == 0) w->link_bytes = 600;
     if (rng_below(&c->rng, 4) == 0) w->stream_bytes = 1500;
     if (c->cfg.mode == MODE_VOLUMES) kept_new(c);
     if (c->cfg.mode == MODE_UNDO) undo_new(c);
+    if (c->cfg.mode == MODE_BACKUPS) {
+        offsite_new(c);
+        operator_new(c, ADMINISTRATOR_PLACE);
+    }
     if (c->health != NULL) health_world_init(c);
     stock_new(c);
     for (unsigned i = 0; i < w->machine_count; i++) {

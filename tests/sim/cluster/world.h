@@ -41,6 +41,7 @@ struct sim_agent { /* an agent's process: the shipped parts, without HTTP, DNS a
     struct volumes *volumes; /* NULL but in modes f and l, and with reservations */
     struct fabric *fabric;   /* NULL but in mode l and some seeds of mode e */
     struct engine *engine;
+    struct agent_backups *backups; /* NULL except in mode n */
     bool stopping;
 };
 
@@ -74,7 +75,7 @@ struct world {
     struct client *frameworks[FRAMEWORKS_MAX];
     unsigned framework_count;
     struct copies *copies;       /* copies.h; NULL in mode d */
-    struct keeping *kept;        /* kept.h; NULL except in modes f and m */
+    struct keeping *kept;        /* kept.h; NULL except in modes f, m and n */
     struct stock *stock;         /* stock.h; NULL: this seed has no reservations */
     struct attempts *attempts;   /* batches.h; NULL but in mode g */
     struct exclusive *exclusive; /* exclusive.h; NULL but in mode h */
@@ -168,6 +169,7 @@ bool client_settled(const struct client *f);
 
 /* The seed will have a restore. Call it before the masters start. */
 void restore_plan(struct cluster *c);
+void restore_save(struct state *state, struct buf *ret);
 void restore_backup(struct cluster *c);
 /* The leader crashes, and the next one begins with the back-up. */
 void restore_begin(struct cluster *c);
