@@ -30,7 +30,7 @@ const struct point *volume_manifest_backup(const struct state *state, const stru
 
 /* Unused images need one too, because the state learns only after some seconds that a deployment uses one. */
 bool image_needs_backup(const struct state *state, const struct image *image);
-uint64_t cluster_backup_due_ms(const struct backup_target *target); /* wall time */
+uint64_t cluster_backup_due_ms(const struct backup_target *target, uint64_t wall_ms); /* wall time */
 /* Whether the hourly backup of the masters' state is more than one period late. */
 bool cluster_backup_is_late(const struct state *state, uint64_t wall_ms);
 
