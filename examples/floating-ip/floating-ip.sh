@@ -60,6 +60,8 @@ settings_read() {
 
 # A failed check only lowers the priority, so some host holds the address even if no host can reach the proxy.
 # A packet with a TTL of 1 is not forwarded by another host, so it reaches only a proxy on this host.
+# When a partition ends, two hosts announce the address, and an ARP cache can keep the one that then yields. The holder
+# therefore repeats its announcement every second.
 config_print() {
     local connect="/usr/bin/socat -lf /dev/null -u /dev/null TCP4:$host_address:$PROXY_PORT,connect-timeout=0.8"
     cat <<CONFIG
@@ -68,7 +70,7 @@ global_defs {
     enable_script_security
     vrrp_version 3
     vrrp_notify_fifo $run/states
-    vrrp_garp_master_refresh 10
+    vrrp_garp_master_refresh 1
     max_auto_priority -1
 }
 vrrp_script proxy_reachable {
