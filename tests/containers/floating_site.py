@@ -6,7 +6,6 @@ import time
 
 import floating_ip
 from cluster import Node, wait_until
-from images import tar, tool
 from rig import PATIENCE, WHERE
 from shop_hosts import PoweredHosts
 from stack_hosts import NET, who
@@ -24,14 +23,8 @@ services:
 class FloatingSite:
     def __init__(self, hosts: PoweredHosts):
         self.hosts = hosts
-        base = hosts.image.removeprefix("oci:")
-        image = base.replace(":base", ":keepalived")
-        layer = WHERE / "keepalived.tar"
-        layer.write_bytes(tar(*floating_ip.image_entries(floating_ip.PROGRAMS + floating_ip.HOOK_PROGRAMS)))
-        tool("umoci", "raw", "add-layer", "--image", base, "--tag", "keepalived", layer)
-        tool("umoci", "config", "--image", image, *(f"--config.{setting}" for setting in floating_ip.SETTINGS))
         self.file = WHERE / "floating-ip.yaml"
-        self.file.write_text(floating_ip.compose_file(f"oci:{image}"))
+        self.file.write_text(floating_ip.compose_file(floating_ip.add_image(hosts.image)))
 
     def address_up(self, **variables: str) -> None:
         self.hosts.cli("up", "-f", self.file, FLOATING_IP=ADDRESS, **variables)

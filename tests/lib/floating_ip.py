@@ -7,7 +7,7 @@ import shutil
 
 import unpacked
 from cluster import TOP
-from images import entry, tool
+from images import entry, tar, tool
 
 EXAMPLE = TOP / "examples/floating-ip"
 PROGRAMS = "bash", "ip", "keepalived", "socat", "timeout"
@@ -25,6 +25,17 @@ def image_entries(programs: tuple[str, ...] = PROGRAMS) -> list:
         files |= {library[1:]: pathlib.Path(library) for library in re.findall(r"(/\S+) \(0x", tool("ldd", path))}
     accounts = entry("etc/passwd", b"root:x:0:0::/:/bin/sh\n"), entry("etc/group", b"root:x:0:\n")
     return [*accounts, *(entry(name, source.read_bytes()) for name, source in files.items())]
+
+
+def add_image(busybox: str) -> str:
+    """Adds the example's image to the OCI layout of the testbed's BusyBox image, and returns its reference."""
+    base = busybox.removeprefix("oci:")
+    image = base.replace(":base", ":keepalived")
+    layer = pathlib.Path(base).with_name("keepalived.tar")
+    layer.write_bytes(tar(*image_entries(PROGRAMS + HOOK_PROGRAMS)))
+    tool("umoci", "raw", "add-layer", "--image", base, "--tag", "keepalived", layer)
+    tool("umoci", "config", "--image", image, *(f"--config.{setting}" for setting in SETTINGS))
+    return f"oci:{image}"
 
 
 def compose_file(image: str) -> str:

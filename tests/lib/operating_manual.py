@@ -42,6 +42,8 @@ ELSEWHERE = {
     "spare# conclave backup restore ": ("tests/containers/site_recovery.py", 'manual_command("--missing"'),
     "spare# conclave restart ": ("tests/containers/site_recovery.py", 'manual_command("restart"'),
     "conclave backup restore --missing": ("tests/containers/test_backup_recovery.py", '"restore", "--missing"'),
+    "host1# conclave drill ": ("tests/integration/drill_guide.py", "docs/DRILLS.md"),
+    "host1# conclave incidents": ("tests/integration/drill_guide.py", 'self._type("incidents")'),
     "dnf ": None,
     "CONCLAVE_JOIN='10.0.0.1 TOKEN' dnf ": None,
     "openstack stack ": None,
@@ -105,8 +107,8 @@ def _ci_types(command: str) -> bool:
 
 
 class Readme:
-    """Its commands. service_journey.py types `session`, setting_up.py types `on_hosts`, shop.py types `shop`, and nobody
-    types `others`."""
+    """Its commands. service_journey.py types `session`, setting_up.py types `on_hosts`, shop.py types `shop`,
+    drill_guide.py types `drills`, and nobody types `others`."""
 
     def __init__(self):
         text = _read("README.md")
@@ -114,6 +116,9 @@ class Readme:
         for _, block in FENCE.findall(DATA.sub("", text)):
             if "examples/shop" in block:
                 self.shop = [re.sub(r" +# .*", "", line.removeprefix("$ ")) for line in block.splitlines()]
+                continue
+            if "conclave drill" in block:
+                self.drills = [line.removeprefix("host1# ") for line in _commands(block)]
                 continue
             printed = others        # the lines below a command of the session are what it prints
             for line in (re.sub(r" +# .*", "", line) for line in block.splitlines()):

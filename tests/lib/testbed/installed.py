@@ -58,7 +58,7 @@ def config_lines(flags: tuple[str, ...]) -> str:
 class InstalledMachine(Machine):
     work_dir = "/var/lib/conclave-agent"
 
-    def __init__(self, layout: Layout, root: str, number: int) -> None:
+    def __init__(self, layout: Layout, root: str, number: int, zone: str = "") -> None:
         name = f"h{number}"
         self._outside = layout.where / name
         counts = {"master": layout.masters, "agent": layout.agents}
@@ -69,13 +69,13 @@ class InstalledMachine(Machine):
         self._disk = MemoryDisk(self._system.disk)
         self._is_full = False
         self.jump_clock(0)
-        self._install(layout)
+        self._install(layout, ("--zone", zone) if zone else ())
 
-    def _install(self, layout: Layout) -> None:
+    def _install(self, layout: Layout, flags: tuple[str, ...]) -> None:
         """Installs the package's files directly, because a released binary has no build directory to package."""
         files = {path: (TOP / "packaging" / name).read_text() for name, path in PACKAGED.items()}
-        master = config_lines((*QUIET_MASTERS, *layout.master_flags))
-        agent = config_lines(("--resources", layout.resources, *layout.agent_flags))
+        master = config_lines((*QUIET_MASTERS, *layout.master_flags, *flags))
+        agent = config_lines(("--resources", layout.resources, *layout.agent_flags, *flags))
         files["etc/conclave/conclave.conf"] = f"[master]\n{master}\n[agent]\n{agent}\n[client]\n"
         files |= {f"etc/systemd/system/{unit}": "" for unit in UNUSED_UNITS}
         for process in self.processes:
@@ -181,22 +181,24 @@ class InstalledMachine(Machine):
 
 
 class Installed(MachineBackend):
-    """The hosts are h1, h2 and so on. Masters and agents are both assigned from h1 upward."""
+    """The hosts are h1, h2 and so on. Masters, agents and zones are all assigned from h1 upward."""
 
     own_address = f"{NET}.{OWN}"
 
-    def __init__(self, layout: Layout) -> None:
+    def __init__(self, layout: Layout, zones: tuple[str, ...] = ()) -> None:
         assert enclosed.INSIDE in os.environ, "call testbed.installed.prepare() first"
         super().__init__(layout)
         self.machines, self.masters = [], []
         self._token = ""
+        self._zones = dict(enumerate(zones, 1))
 
     def start(self) -> None:
         layout, root = self.layout, stack_host_root()
         layout.where.mkdir(parents=True, exist_ok=True)
         shutil.copy(layout.program, layout.where / "conclave")  # A build must not change it under a host.
         bridge(self.own_address)
-        hosts = [InstalledMachine(layout, root, number + 1) for number in range(max(layout.masters, layout.agents))]
+        numbers = range(1, max(layout.masters, layout.agents) + 1)
+        hosts = [InstalledMachine(layout, root, number, self._zones.get(number, "")) for number in numbers]
         self.machines, self.masters = hosts[: layout.agents], hosts[: layout.masters]
         for host in hosts:
             host.power_on()
