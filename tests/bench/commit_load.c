@@ -529,7 +529,7 @@ static void run_measure(struct load *l, unsigned seconds) {
         l->cpu_us[i] = cpu_us_of(l->pids[i]);
     for (size_t i = 0; i < l->connections; i++)
         agent_fill_depth(&l->agents[i]);
-    uv_timer_t timer;
+    static uv_timer_t timer; /* The loop finishes closing it after this function has returned. */
     CHECK(uv_timer_init(&l->loop, &timer) == 0);
     timer.data = l;
     if (l->rate) CHECK(uv_timer_start(&timer, due_cb, 1, 1) == 0);
