@@ -192,6 +192,8 @@ static int flags_apply(const struct flag *table, struct master_flags *f, int arg
     return rc ? rc : log_level_read(&f->log, ret_level, err);
 }
 
+#define SCRUB_INTERVAL_HELP "how often to verify and repair the data directory; 0 means only on request (default: 12h)"
+
 int master_config_read(int argc, char **argv, struct master_config *ret, enum log_level *ret_level, struct err *err) {
     struct master_flags f = flag_defaults;
     const struct flag table[] = {
@@ -244,8 +246,7 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
         {"history-keep", FLAG_TIME, &f.history_keep_ms, 0, 0, false, "TIME",
          "retention period for archived log entries; 0 means delete the archive (default: 7d)"},
         {"history-mb", FLAG_U64, &f.history_mb, 16, 65536, false, "MB", "log archive size limit (default: 4096)"},
-        {"scrub-interval", FLAG_TIME, &f.scrub_interval_ms, 0, 0, false, "TIME",
-         "how often to verify and repair the data directory; 0 means only on request (default: 12h)"},
+        {"scrub-interval", FLAG_TIME, &f.scrub_interval_ms, 0, 0, false, "TIME", SCRUB_INTERVAL_HELP},
         {"webui-dir", FLAG_STRING, &f.webui_dir, 0, 0, false, "DIR",
          "directory to serve at /, such as the Apache Mesos web UI; the built-in UI remains at /page/"},
         {"join", FLAG_BOOL, &f.join, 0, 0, false, "",

@@ -123,7 +123,10 @@ def test_a_repaired_leader_serves_its_history_and_a_lagging_follower(tmp_path):
             lagging.start()
             bed.cluster.ready()
             bed.until("equal states", lambda: bed.cli("hash", status=None).returncode == 0)
-            bed.until("it catches up", lambda role=role: role in bed.text("state", "show", "roles", "--data-dir", lagging.dir, status=None))
+            bed.until(
+                "it catches up",
+                lambda role=role: role in bed.text("state", "show", "roles", "--data-dir", lagging.dir, status=None),
+            )
             assert "from-memory" in bed.must("log", "grep", "from-memory")
             bed.cli("snapshot", "save", tmp_path / role)
 

@@ -235,7 +235,7 @@ static void any_damage_to_any_file_is_repaired(void **state) {
 }
 
 /* With `transient`, the damage disappears after the pass. Every start must then succeed, so no refusal can hide a loss.
- * Otherwise, a start may refuse only because of the original damage. Returns false if the repair ended before `step`. */
+ * Otherwise, a start may refuse only because of the original damage. Returns whether the fault struck. */
 static bool repair_with_fault(uint64_t seed, bool transient, enum sim_disk_fault fault, uint64_t step) {
     struct world *w = world_new(seed, SEGMENT);
     char segment[DISK_NAME_MAX];

@@ -369,6 +369,12 @@ void store_stats(const struct store *s, struct store_stats *ret) {
     ret->stalled_ms = w.stalled_ms;
 }
 
+bool store_needs_repair(const struct store *s) {
+    for (enum store_file kind = 0; kind < STORE_FILE_END; kind++)
+        if (s->repair.needed[kind]) return true;
+    return false;
+}
+
 static int file_check(const struct store *s, const char *name, struct err *err) {
     uint64_t size;
     if (disk_size(s->config.disk, name, &size, NULL) != ERR_NOT_FOUND) return 0;

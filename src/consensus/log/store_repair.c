@@ -37,12 +37,6 @@ void store_damage_add(struct store *s, enum store_file kind, const struct file_c
     (void)snprintf(file->damage.text, sizeof file->damage.text, "%.127s", check->why.text);
 }
 
-bool store_needs_repair(const struct store *s) {
-    for (enum store_file kind = 0; kind < STORE_FILE_END; kind++)
-        if (s->repair.needed[kind]) return true;
-    return false;
-}
-
 /* This blocks the owner's thread, as every write of these files does, so no vote can be cast in between. */
 static void small_files_replace(struct store *s) {
     for (enum store_file kind = 0; kind < STORE_FILE_SEGMENT && !s->dead; kind++) {

@@ -5,7 +5,7 @@
  *    content is still the same as before the check.
  *  - A segment is checked only up to its durable end, and no write changes those bytes: a truncation is an appended
  *    record. It is damaged if it still belongs to the log.
- *  - Only the job that writes a snapshot replaces or removes snapshots. One is damaged if no such job has interfered. */
+ *  - Only the job that writes a snapshot replaces or removes snapshots. One is damaged if no such job interfered. */
 #include "consensus/log/store_scrub.h"
 
 #include <string.h>

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Replaces a damaged log with a single base segment, built from the entries in memory.
  *
- * A rewrite has a position in the write queue. Groups that were accepted earlier go to the old segments first, and later
+ * A rewrite has a position in the write queue. Groups accepted earlier go to the old segments first, and later
  * groups wait. The base segment therefore holds exactly the durable log, and one rename switches to it:
  *
  *  - Before the rename, the old files are untouched. After a failure, the log continues in them.
  *  - After the rename, a start ignores all earlier segments. The pool recycles them like compacted ones.
  *
- * The base segment skips the sequence number of the prepared file. A release that does not know base segments thus finds
+ * The base segment skips the sequence number of the prepared file. A release that does not know base segments finds
  * a gap, and refuses to start, until the old files are gone. From then on, it finds an ordinary compacted log. */
 #include <stdlib.h>
 #include <string.h>

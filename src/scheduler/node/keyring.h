@@ -17,7 +17,7 @@
 struct keyring *keyring_new(struct leader *lead); /* never NULL */
 void keyring_free(struct keyring *ring);
 void keyring_tick(struct keyring *ring, uint64_t now_ms);
-/* Rewrites the file from memory if it is unreadable or lacks a key, and then describes that in *ret_damage. An unreadable
+/* Rewrites the file from memory if it is unreadable or lacks a key, and describes that in *ret_damage. An unreadable
  * file is kept under another name, because it may have the only copy of a key. */
 int keyring_repair(struct keyring *ring, struct err *ret_damage, struct err *err);
 /* Takes a note of another master, which may be any bytes. */
