@@ -227,7 +227,7 @@ static int setup_advance(const struct call *call, const Setup *body, struct want
     bool has_failed = check->done && !host_has_passed(&check->hosts[0]);
     if (has_failed) report.message.state = (char *)"failed";
     rc = check->done && !has_failed ? expiry_report(call, wanted, check, &report.message, err) : 0;
-    if (rc == 0 && !has_failed) rc = ownership_claim(call, body, check, wanted, err);
+    if (rc == 0 && check->done && !has_failed) rc = ownership_claim(call, body, check, wanted, err);
     if (rc) return rc;
     bool is_unconfirmed = report.message.expiring_backups && !body->delete_expired;
     if (is_unconfirmed) report.message.state = (char *)"unconfirmed";
