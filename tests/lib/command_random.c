@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/join_tokens.h"
+#include "scheduler/state/voter_goal.h"
 
 #define CLUSTER   "0123456789abcdef"
 #define FRAMEWORK 6 /* sizes of the pools */
@@ -297,6 +298,14 @@ static struct made random_member(struct draw *draw, const struct state *state) {
     case 1:
         return make_member_remove(below(draw, 8));
     case 2:
+        if (state_config(state)->level >= VOTER_GOAL_LEVEL && hash[0] == 1)
+            return make_packed(COMMAND(voter_goal, .voters = (uint32_t)(number % 6), .masters = 4,
+                                       .spread = (uint32_t)(number % 5), .standby = number)
+                                   ->message);
+        if (state_config(state)->level >= VOTER_GOAL_LEVEL && hash[0] == 2)
+            return make_packed(COMMAND(member_pin, .id = 1 + number % 3, .pinned = number % 4 != 3, .peer = member.peer,
+                                       .http = member.http, .link = member.link, .has_voters = true, .voters = 4)
+                                   ->message);
         return make_packed(COMMAND(join_token_revoke, .id = number)->message);
     case 3:
         if (state_config(state)->level >= MEMBER_REPLACE_LEVEL && hash[0] > 1)

@@ -19,13 +19,13 @@ static void health_set(struct voter_facts *m, bool works, uint64_t for_ms) {
     m->failing_ms = works ? 0 : for_ms;
 }
 
-/* The letter is the zone, and x is an unknown one. An uppercase letter is a voter, and a lowercase one a standby. */
+/* The letter is the zone, and u is an unknown one. An uppercase letter is a voter, and a lowercase one a standby. */
 static void join(struct voter_view *v, char letter) {
     static uint64_t last_id;
     struct voter_facts *m = &v->masters[v->count++];
     *m = (struct voter_facts){
         .id = ++last_id, .voter = isupper(letter), .awaits_vote = islower(letter), .leader = v->count == 1};
-    m->zone = tolower(letter) == 'x' ? 0 : (unsigned)(tolower(letter) - 'a' + 1);
+    m->zone = tolower(letter) == 'u' ? 0 : (unsigned)(tolower(letter) - 'a' + 1);
     health_set(m, true, DELAY_MS);
 }
 
@@ -96,7 +96,7 @@ static const char *settled(struct voter_view *v) {
     static char letters[HEALTH_MASTERS_MAX + 1];
     run_until(v, VOTER_WAIT);
     for (unsigned i = 0; i < v->count; i++)
-        letters[i] = (v->masters[i].voter ? "XABCDE" : "xabcde")[v->masters[i].zone];
+        letters[i] = (v->masters[i].voter ? "UABCDE" : "uabcde")[v->masters[i].zone];
     letters[v->count] = '\0';
     return letters;
 }
@@ -187,7 +187,7 @@ static void a_zone_gets_its_vote_back_when_it_is_steady(void **unused) {
     EXPECT(v, "ABCa");
     health_set(&v.masters[2], false, DELAY_MS);
     v.masters[2].zone = 0; /* the leader has restarted */
-    EXPECT(v, "ABxA");
+    EXPECT(v, "ABuA");
     v.masters[2].zone = 3;
     health_set(&v.masters[2], true, DELAY_MS - 1);
     EXPECT(v, "ABcA");
@@ -218,7 +218,7 @@ static void an_interrupted_swap_ends_with_the_intended_number(void **unused) {
 
 static void a_marked_voter_keeps_its_vote_only_if_it_returns(void **unused) {
     (void)unused;
-    struct voter_view v = cluster("XXXx");
+    struct voter_view v = cluster("UUUu");
     health_set(&v.masters[1], false, DELAY_MS);
     run_until(&v, VOTER_BEGIN);
     struct voter_view new_leader = v, turned_off = v;
@@ -227,7 +227,7 @@ static void a_marked_voter_keeps_its_vote_only_if_it_returns(void **unused) {
     turned_off.replace_ms = 0;
     assert_int_equal(step(&turned_off), VOTER_CANCEL);
     health_set(&v.masters[1], false, 0);
-    EXPECT(v, "XXXx");
+    EXPECT(v, "UUUu");
     health_set(&v.masters[1], true, 0);
     assert_int_equal(step(&v), VOTER_CANCEL);
 }
@@ -235,26 +235,26 @@ static void a_marked_voter_keeps_its_vote_only_if_it_returns(void **unused) {
 static void only_a_ready_standby_replaces_a_voter(void **unused) {
     (void)unused;
     for (unsigned lacks = 0; lacks < 3; lacks++) {
-        struct voter_view v = cluster("XXXx");
+        struct voter_view v = cluster("UUUu");
         health_set(&v.masters[1], false, DELAY_MS);
         v.masters[3].works = lacks != 0;
         v.masters[3].promotable = lacks != 1;
         v.masters[3].awaits_vote = lacks != 2;
-        EXPECT(v, "XXXx");
+        EXPECT(v, "UUUu");
     }
 }
 
 static void a_cluster_grows_and_shrinks_in_odd_steps(void **unused) {
     (void)unused;
-    static const char *const sizes[] = {"", "X", "Xx", "XXX", "XXXx", "XXXXX", "XXXXXx", "XXXXXXX"};
-    struct voter_view v = cluster("X");
+    static const char *const sizes[] = {"", "U", "Uu", "UUU", "UUUu", "UUUUU", "UUUUUu", "UUUUUUU"};
+    struct voter_view v = cluster("U");
     while (v.count < HEALTH_MASTERS_MAX) {
-        join(&v, 'x');
+        join(&v, 'u');
         EXPECT(v, sizes[v.count]);
     }
     while (v.count > 1) {
         leave(&v, v.count - 1);
-        EXPECT(v, v.count == 2 ? "XX" : sizes[v.count]);
+        EXPECT(v, v.count == 2 ? "UU" : sizes[v.count]);
     }
 }
 
@@ -274,20 +274,20 @@ static void replacing_a_master_keeps_the_number_and_the_standby(void **unused) {
         EXPECT(v, "ABaC");
         assert_int_equal(v.goal.voters, 3);
     }
-    struct voter_view v = cluster("XXXx");
-    EXPECT(v, "XXXx");
-    join(&v, 'x');
-    EXPECT(v, "XXXXX");
+    struct voter_view v = cluster("UUUu");
+    EXPECT(v, "UUUu");
+    join(&v, 'u');
+    EXPECT(v, "UUUUU");
     v.masters[1].voter = false; /* An operator's demotion does not cause a second one. */
-    EXPECT(v, "XxXXX");
+    EXPECT(v, "UuUUU");
     leave(&v, 1);
-    EXPECT(v, "XXxX");
-    join(&v, 'X'); /* as members replace does it, which removes the old master as soon as it can */
+    EXPECT(v, "UUuU");
+    join(&v, 'U'); /* as members replace does it, which removes the old master as soon as it can */
     v.masters[4].pinned = true;
     v.goal.voters = 4;
     run_until(&v, VOTER_PROMOTE);
     leave(&v, 1);
-    EXPECT(v, "XxXX");
+    EXPECT(v, "UuUU");
 }
 
 static void an_operators_choice_stands(void **unused) {
@@ -312,8 +312,8 @@ static void an_operators_choice_stands(void **unused) {
 
 static void no_healthy_voter_is_demoted_without_full_knowledge(void **unused) {
     (void)unused;
-    struct voter_view v = cluster("AAABXc");
-    EXPECT(v, "AAABXc");
+    struct voter_view v = cluster("AAABUc");
+    EXPECT(v, "AAABUc");
     v = cluster("AABC"); /* as after an upgrade */
     EXPECT(v, "AABC");
     assert_int_equal(v.goal.voters, 0);

@@ -105,6 +105,8 @@ static int status_members(const struct master_parts *parts, const struct replica
         if (!member) return ERR_LIMIT;
         if (!member->http && views[i].http[0]) member->http = arena_text(arena, views[i].http);
         if (views[i].zone[0]) member->zone = arena_text(arena, views[i].zone);
+        member->has_standby = member->standby = views[i].standby;
+        member->has_pinned = member->pinned = views[i].pinned;
         ret->members[ret->n_members++] = member;
     }
     return 0;
