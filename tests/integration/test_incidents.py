@@ -6,6 +6,7 @@ import signal
 import time
 
 import pytest
+from cluster import request
 from slow_sync import SlowDisk
 from testbed import Testbed, until
 from webhook_receiver import receiving
@@ -16,7 +17,7 @@ TOLERANCE_MS = 5000
 
 @pytest.fixture(scope="module")
 def running(tmp_path_factory):
-    made = Testbed(tmp_path_factory.mktemp("i") / "c", masters=3, tls=True, master_flags=("--election-ms", "1000"))
+    made = Testbed(tmp_path_factory.mktemp("i") / "c", masters=3, tls=True)
     made.disks = {master: SlowDisk(made.where / f"{master.name}.sync") for master in made.masters}
     for master, disk in made.disks.items():
         master.arguments[:0] = disk.prefix()
@@ -28,7 +29,9 @@ def running(tmp_path_factory):
 def bed(running):
     until("a healthy cluster", lambda: running.cli("status", status=None).returncode == 0, pause=0.5)
     running.began_ms = now_ms()
-    return running
+    yield running
+    for disk in running.disks.values():
+        disk.set(0)
 
 
 def now_ms():
@@ -50,7 +53,9 @@ def recorded(bed, ended=True, **fields):
     """Waits for a matching entry of this test, and returns it with its incident."""
 
     def find():
-        for incident in bed.get("incidents")["incidents"]:
+        # The timeout is short, because a leader with a hung disk may block during the request.
+        status, _, body = request(bed.leader(), "GET", "/conclave/v1/incidents", timeout=5)
+        for incident in json.loads(body)["incidents"] if status == 200 else []:
             for entry in incident["timeline"]:
                 is_current = entry.get("ended_wall_ms", 0) >= bed.began_ms if ended else "ended_wall_ms" not in entry
                 if is_current and fields.items() <= entry.items():
@@ -76,6 +81,7 @@ def test_a_transfer_names_its_user(bed):
 
 def test_a_dead_leader_and_its_election_are_one_incident(bed):
     old = bed.leading()
+    bed.began_ms = now_ms()
     stop(old)
     recorded(bed, ended=False, kind="master", master=number(old))
     assert b"\nconclave_incidents_active 0" not in bed.api("GET", "/metrics").body
@@ -97,6 +103,7 @@ def test_a_shutdown_is_the_cause_of_its_election(bed):
 
 def test_a_hung_disk_is_the_cause_of_its_election(bed):
     old = bed.leading()
+    bed.began_ms = now_ms()
     bed.disks[old].set(HANG)
     recorded(bed, kind="election", cause="hung-disk", master=number(old))
     recorded(bed, ended=False, kind="master", cause="disk-stalled", master=number(old))

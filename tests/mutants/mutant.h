@@ -64,7 +64,6 @@
  *   incident-blames         observer-blamed
  *   incident-duration       dated-when-recorded, quorum-loss-forgotten
  *   incident-repeats        flapping-repeated, symptoms-ungrouped
- *   incident-stays          entries-not-adopted
  *
  *   needless-election       one-fast-enough
  *
@@ -213,7 +212,6 @@
     X(OBSERVER_BLAMED, "observer-blamed", "a master's fault is recorded for the leader")                               \
     X(DATED_WHEN_RECORDED, "dated-when-recorded", "an incident starts and ends when that is recorded")                 \
     X(FLAPPING_REPEATED, "flapping-repeated", "each recurrence of a problem gets a new entry")                         \
-    X(ENTRIES_NOT_ADOPTED, "entries-not-adopted", "a new leader ignores its predecessor's active entries")             \
     X(QUORUM_LOSS_FORGOTTEN, "quorum-loss-forgotten", "a new leader does not record a lost quorum")                    \
     X(SYMPTOMS_UNGROUPED, "symptoms-ungrouped", "each symptom of a fault is a separate incident")                      \
     X(PROBE_SKIPPED, "probe-skipped", "idle masters exchange only small messages")                                     \

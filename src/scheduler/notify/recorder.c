@@ -19,6 +19,7 @@
 #define AGENTS_PER_TICK        1000
 #define AGENTS_PER_PAUSE_MS    10 /* a large cluster is scanned less often */
 #define MASTER_DELAY_MS        3000
+#define JOIN_DELAY_MS          30000 /* a new master is added before it starts */
 #define MACHINE_DELAY_MS       5000
 #define BEFORE_ALERT_MS        6000 /* a problem must be in the history before its alert fires, or it is not grouped */
 #define FRESH_OUTAGE_MS        15000 /* a problem that appears this soon after its machine has failed began with the failure */
@@ -171,6 +172,7 @@ static void masters_observe(struct recorder *r, uint64_t now_ms) {
         struct master_health *master = &status.health.masters[i];
         const struct replica_peer_status *peer = &status.peers[i];
         if (master->fault <= MASTER_FAULT_RECOVERING) continue;
+        bool may_be_joining = !master->voter && (peer->match_index == 0 || master->fault == MASTER_FAULT_LAGGING);
         bool rejected = master->fault == MASTER_FAULT_DOWN && peer->refused;
         if (is_silenced_by_disk(r->parts->lead->state, master)) master->fault = MASTER_FAULT_DISK_STALLED;
         (void)snprintf(name, sizeof name, "%" PRIu64, master->id);
@@ -181,7 +183,7 @@ static void masters_observe(struct recorder *r, uint64_t now_ms) {
                                        .cause = rejected ? "data-lost" : master_fault_name(master->fault), .text = text,
                                        .machine = master_machine(r, master->id), .master = master->id},
                                       .age_ms = master_fault_age_ms(master, peer),
-                                      .delay_ms = MASTER_DELAY_MS,
+                                      .delay_ms = may_be_joining ? JOIN_DELAY_MS : MASTER_DELAY_MS,
                                       .weight = master_fault_weight(master->fault)};
         (void)tracker_observe(&r->tracker, &o, now_ms);
     }

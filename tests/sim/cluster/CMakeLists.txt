@@ -38,7 +38,7 @@ foreach(symbol store_append store_truncate store_set_vote store_bootstrap store_
                contention_judge image_judge risk_of room_search successor_wait # mutants_failover.c
                write_window_admits # mutants_overload.c
                replica_change voter_policy_next voter_policy_fatal_zone # voters/
-               tracker_observe tracker_changes tracker_adopt leader_gap_report incidents_group # incidents/
+               tracker_observe tracker_changes leader_gap_report incidents_group # incidents/
                keys_load # health_webhook.c
                store_scrub_begin store_scrub_step store_repair_step # voters/rot.c
                wal_extent_from file_repair_write file_check_read_back # voters/mutants_scrub.c

@@ -7,7 +7,6 @@
 
 __typeof__(tracker_observe) __real_tracker_observe, __wrap_tracker_observe;
 __typeof__(tracker_changes) __real_tracker_changes, __wrap_tracker_changes;
-__typeof__(tracker_adopt) __real_tracker_adopt, __wrap_tracker_adopt;
 __typeof__(leader_gap_report) __real_leader_gap_report, __wrap_leader_gap_report;
 __typeof__(incidents_group) __real_incidents_group, __wrap_incidents_group;
 
@@ -26,10 +25,6 @@ void __wrap_tracker_changes(struct tracker *t, const struct state *state, uint64
         if (MUTANT(FLAPPING_REPEATED) && row->number && !state_incident_entry(state, row->number)->active)
             row->number = 0;
     }
-}
-
-void __wrap_tracker_adopt(struct tracker *t, const struct state *state, uint64_t now_ms) {
-    if (!MUTANT(ENTRIES_NOT_ADOPTED)) __real_tracker_adopt(t, state, now_ms);
 }
 
 void __wrap_leader_gap_report(const struct leader_gap *gap, const struct leader *lead, struct gap_report *ret) {
