@@ -32,7 +32,8 @@ int repository_target_probe(struct restic *r) {
 }
 
 /* restic writes a key and then the config file. If it was interrupted in between, version 0.14 adds a second key and
- * may then choose the wrong one, and later versions refuse to continue. A key is deleted only if it protects no data. */
+ * may then choose the wrong one, and later versions refuse to continue. A key is deleted only if it protects no
+ * data. */
 static int unused_keys_remove(struct restic *r) {
     struct storage_ids keys, snapshots, indexes;
     if (!storage_list(r, "keys", &keys) || keys.count == 0) return 0;

@@ -18,7 +18,8 @@ struct storage_ids { /* the first files of a directory */
 bool storage_list(struct restic *r, const char *directory, struct storage_ids *ret);
 bool storage_key_remove(struct restic *r, const char *id);
 
-/* Adds the IDs that follow `prefix` in a listing in text, JSON or XML. Temporary files have a suffix, and are skipped. */
+/* Adds the IDs that follow `prefix` in a listing in text, JSON or XML. Temporary files have a suffix, and are
+ * skipped. */
 void storage_ids_parse(const char *listing, const char *prefix, struct storage_ids *ids);
 
 #endif

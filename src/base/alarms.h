@@ -17,7 +17,7 @@ struct alarm {
     int64_t since_ms; /* how long it has stood; 0: not known */
     char text[224];   /* what happened, and to what */
     char next[1024];  /* what to do about it */
-    bool only_warns;  /* it leaves the cluster healthy: wire/alarm_levels.h */
+    bool only_warns;  /* it leaves the cluster healthy: wire/health/alarm_levels.h */
     bool of_cluster;  /* any leader would raise it; otherwise it is about this master */
     uint64_t subject; /* tells alarms of one code apart: alarms_last_about; 0: not set */
     uint32_t agent;   /* the number of the agent whose machine is at fault; 0: none */

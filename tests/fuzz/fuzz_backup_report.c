@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * An agent's BACKUP_REPORT frame. Any result that the leader accepts must release the lease and keep the state valid. */
+ * An agent's BACKUP_REPORT frame. Any result that the leader accepts must release the lease and keep the state
+ * valid. */
 #include "backup_random.h"
 #include "base/check.h"
 #include "base/rng.h"

@@ -4,7 +4,7 @@
 
 #include "scheduler/reader/volumes/volume_reasons.h"
 #include "state_world.h"
-#include "wire/alarm_levels.h"
+#include "wire/health/alarm_levels.h"
 #include "wire/health/cluster.h"
 
 static void an_alarm_counts_from_the_level_that_brought_it(void **unused) {

@@ -25,7 +25,8 @@ struct agent_drills {
     } attempt;
 };
 
-/* `installed`: init or join has set up the host. An agent on a loopback address shares its host with a whole cluster. */
+/* `installed`: init or join has set up the host. An agent on a loopback address shares its host with a whole
+ * cluster. */
 bool agent_may_drill(const char *endpoint, bool installed);
 void agent_drills_open(struct agent_drills *d);
 int agent_drills_order_take(struct agent_drills *d, const uint8_t *payload, size_t len, struct err *err);

@@ -23,7 +23,7 @@
 static char ca[PATH_MAX], token[CREDENTIAL_NAME_BYTES + CREDENTIAL_SECRET_BYTES], admin_socket[PATH_MAX];
 static char cluster[33];
 static uint8_t socket_cluster[16]; /* of the master that has published admin_socket; zeros if none has */
-static char *ca_pem; /* read on first use */
+static char *ca_pem;               /* read on first use */
 static struct connection current = {.ca = ca, .token = token, .socket = admin_socket, .cluster = cluster};
 
 static void text_keep(char *kept, size_t size, const char *text) {

@@ -9,7 +9,7 @@
 #include "scheduler/agents/private.h"
 #include "scheduler/state/agent_identity.h"
 #include "scheduler/state/drain.h"
-#include "wire/alarm_levels.h"
+#include "wire/health/alarm_levels.h"
 
 /* Returns whether no earlier agent has reported this code. */
 static bool code_record(struct agents_census *c, const char *code) {

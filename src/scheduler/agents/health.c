@@ -12,8 +12,9 @@
 #include "scheduler/state/obligations.h"
 #include "scheduler/state/silence.h"
 
-#define INHERITED_MS        30000 /* a stalled agent reaches a new leader within this time */
-#define HANDOVER_MS         120000 /* a replacement that never becomes ready must not keep a recovered agent out forever */
+#define INHERITED_MS 30000 /* a stalled agent reaches a new leader within this time */
+/* A replacement that never becomes ready must not keep a recovered agent out forever. */
+#define HANDOVER_MS         120000
 #define SILENCE_NOTICE_MS   2500 /* the average time until a ping is overdue */
 #define HUNG_DISK_NOTICE_MS 6000 /* the average time until an agent reports a hung disk */
 

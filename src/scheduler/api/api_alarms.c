@@ -22,7 +22,7 @@
 #include "scheduler/state/join_tokens.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/principals.h"
-#include "wire/alarm_levels.h"
+#include "wire/health/alarm_levels.h"
 
 #define DAY_S     86400
 #define HOUR_MS   3600000

@@ -41,8 +41,8 @@ struct backup_check {
 };
 
 /* Starts the check with this ID (random, and not 0), or reports on it. The leader creates or opens the cluster
- * repository, and then every other host probes it. Nothing enters the log, so the client repeats its request until `done`,
- * and a new leader starts again. *ret is borrowed for this turn of the loop. The leader must be current.
+ * repository, and then every other host probes it. Nothing enters the log, so the client repeats its request until
+ * `done`, and a new leader starts again. *ret is borrowed for this turn of the loop. The leader must be current.
  * ERR_BUSY: another check is running. ERR_INVALID: the target is malformed, or this cluster is a rehearsal. */
 int backups_check(struct backups *b, uint64_t id, const char *url, const Conclave__Log__BackupSecrets *secrets,
                   const struct backup_check **ret, struct err *err);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Sends the network probes of a drill. libcurl runs on a separate thread, because TLS handshakes and name lookups take
- * longer than the state thread may. Probes overlap, so that one that hangs does not delay the detection of a recovery. */
+ * longer than the state thread may. Probes overlap, so that one that hangs does not delay the detection of a
+ * recovery. */
 #ifndef CONCLAVE_SCHEDULER_DRILLS_PROBER_H
 #define CONCLAVE_SCHEDULER_DRILLS_PROBER_H
 

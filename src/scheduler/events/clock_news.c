@@ -1,19 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/events/clock_news.h"
 
-#include <time.h>
+#include <stdio.h>
 
 #include "scheduler/state/backups/backups.h"
 #include "scheduler/state/services/services.h"
 #include "scheduler/state/wall_time.h"
+#include "services/spec/calendar.h"
 
-#define TIME_TEXT_BYTES 40
+#define TIME_TEXT_BYTES 64
 
 static const char *time_text(uint64_t wall_s, char ret[TIME_TEXT_BYTES]) {
-    time_t seconds = (time_t)wall_s;
-    struct tm date;
-    if (seconds < 0 || !gmtime_r(&seconds, &date)) return "no scheduled time";
-    (void)strftime(ret, TIME_TEXT_BYTES, "%Y-%m-%d %H:%M:%S UTC", &date);
+    if (wall_s >= (uint64_t)CALENDAR_END_S) return "no scheduled time";
+    const struct date date = calendar_date((int64_t)(wall_s / DAY_S));
+    const unsigned second = (unsigned)(wall_s % DAY_S);
+    (void)snprintf(ret, TIME_TEXT_BYTES, "%04d-%02d-%02d %02u:%02u:%02u UTC", date.year, date.month, date.day,
+                   second / HOUR_S, second / 60 % 60, second % 60);
     return ret;
 }
 

@@ -7,7 +7,7 @@
 
 #include "scheduler/notify/subject.h"
 #include "scheduler/state/incidents/history.h"
-#include "wire/alarm_levels.h"
+#include "wire/health/alarm_levels.h"
 #include "wire/health/master_alarms.h"
 
 #define POLL_MS     5000
@@ -23,8 +23,8 @@ static void master_cause(uint64_t master, char ret[CAUSE_BYTES]) {
     (void)snprintf(ret, CAUSE_BYTES, "master %" PRIu64, master);
 }
 
-/* `master` is the one that the alarm is about, or 0. The problem is the same whichever master leads. `local` is NULL for
- * an alarm from a poll. */
+/* `master` is the one that the alarm is about, or 0. The problem is the same whichever master leads. `local` is NULL
+ * for an alarm from a poll. */
 static void alarm_append(struct buf *list, const char *code, uint64_t master, const struct alarm *local,
                          const char *what, const char *next) {
     char cause[CAUSE_BYTES] = "", text[2 * sizeof(struct alarm)];
@@ -41,7 +41,8 @@ static void alarm_append(struct buf *list, const char *code, uint64_t master, co
     problem_append(list, &p);
 }
 
-/* Keeps the alerts and history entries of alarms open that cannot be seen now: those with this cause, or those with this code. */
+/* Keeps the alerts and history entries of alarms open that cannot be seen now: those with this cause, or those with
+ * this code. */
 static void alerts_keep(struct buf *list, const struct state *state, const char *cause, const char *code) {
     for (const struct notice *n = NULL; (n = state_notice_after(state, n));) {
         if (n->end || strcmp(n->kind, "alarm") != 0) continue;

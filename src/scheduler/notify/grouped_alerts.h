@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Rewrites a list of problems so that the webhook gets one alert for each cause. Pure.
  *
- * The alert of a failed machine or master comes from its incident (grouping.h) and lists the impact. The problems that it
- * explains fire no alerts, and neither do services whose dependency has one. All other problems pass unchanged. */
+ * The alert of a failed machine or master comes from its incident (grouping.h) and lists the impact. The problems that
+ * it explains fire no alerts, and neither do services whose dependency has one. All other problems pass unchanged. */
 #ifndef CONCLAVE_SCHEDULER_NOTIFY_GROUPED_ALERTS_H
 #define CONCLAVE_SCHEDULER_NOTIFY_GROUPED_ALERTS_H
 

@@ -46,7 +46,8 @@ bool entry_follows_soon(const struct incident_entry *entry, const struct inciden
 bool reason_follows_fault(const char *code);
 enum severity entry_severity(const struct incident_entry *entry);
 const char *severity_name(enum severity severity);
-/* Sets the kind, name and subject of the entry that records an alarm or a service's problem. Returns false for other problems. */
+/* Sets the kind, name and subject of the entry that records an alarm or a service's problem. Returns false for other
+ * problems. */
 bool problem_entry_key(const struct state *state, const struct problem *problem, char subject[INCIDENT_NAME_MAX + 1],
                        struct incident_facts *ret);
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Looks for problems every two seconds, passes them to the recorder, and proposes the notices of those that have begun or ended.
+ * Looks for problems every two seconds, passes them to the recorder, and proposes the notices of those that have begun
+ * or ended.
  *
  * A problem is a master that does not work, an alarm (alarm_watch.h), or what reader/troubles.h lists. */
 #ifndef CONCLAVE_SCHEDULER_NOTIFY_LOOKOUT_H

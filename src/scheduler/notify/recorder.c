@@ -15,14 +15,15 @@
 #include "scheduler/reader/question.h"
 #include "scheduler/state/volumes/replicas.h"
 
-#define SAMPLE_MS              500
-#define AGENTS_PER_TICK        1000
-#define AGENTS_PER_PAUSE_MS    10 /* a large cluster is scanned less often */
-#define MASTER_DELAY_MS        3000
-#define JOIN_DELAY_MS          30000 /* a new master is added before it starts */
-#define MACHINE_DELAY_MS       5000
-#define BEFORE_ALERT_MS        6000 /* a problem must be in the history before its alert fires, or it is not grouped */
-#define FRESH_OUTAGE_MS        15000 /* a problem that appears this soon after its machine has failed began with the failure */
+#define SAMPLE_MS           500
+#define AGENTS_PER_TICK     1000
+#define AGENTS_PER_PAUSE_MS 10 /* a large cluster is scanned less often */
+#define MASTER_DELAY_MS     3000
+#define JOIN_DELAY_MS       30000 /* a new master is added before it starts */
+#define MACHINE_DELAY_MS    5000
+#define BEFORE_ALERT_MS     6000 /* a problem must be in the history before its alert fires, or it is not grouped */
+/* A problem that appears this soon after its machine has failed began with the failure. */
+#define FRESH_OUTAGE_MS        15000
 #define HUNG_DISK_NOTICE_MS    4500 /* a busy master reports a hung disk sooner, and an idle one later */
 #define SILENCE_NOTICE_MS      1250
 #define ALARM_NOTICE_MS        1000  /* half of the time between two looks */

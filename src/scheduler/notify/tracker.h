@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Follows problems over time, and decides which changes of the incident history they cause. Pure.
  *
- * A problem is recorded after it has lasted for its delay, with the time at which it began. If it returns soon after its
- * end, the same entry becomes active again, and then ends only after a longer pause. So flapping causes one entry and few
- * commands. Each source may have a limited number of active problems. */
+ * A problem is recorded after it has lasted for its delay, with the time at which it began. If it returns soon after
+ * its end, the same entry becomes active again, and then ends only after a longer pause. So flapping causes one entry
+ * and few commands. Each source may have a limited number of active problems. */
 #ifndef CONCLAVE_SCHEDULER_NOTIFY_TRACKER_H
 #define CONCLAVE_SCHEDULER_NOTIFY_TRACKER_H
 

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/alarms.h"
-#include "wire/alarm_levels.h"
+#include "wire/health/alarm_levels.h"
 #include "wire/failover.h"
 #include "wire/health/master_alarms.h"
 #include "wire/health/master_rows.h"

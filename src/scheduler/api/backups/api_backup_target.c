@@ -180,7 +180,8 @@ static void report_fill(const struct backup_check *check, struct check_report *r
     }
 }
 
-/* The ID covers the whole request and the key, so that a client that reuses its attempt number cannot skip the check. */
+/* The ID covers the whole request and the key, so that a client that reuses its attempt number cannot skip the
+ * check. */
 static uint64_t check_id(const struct call *call, const char *key) {
     uint8_t digest[SHA256_DIGEST_LENGTH];
     uint64_t id;
@@ -273,7 +274,8 @@ void serve_delete_backup_target(struct call *call) {
     call_propose(call, COMMAND(backup_target_remove, ), NULL);
 }
 
-/* This is a POST, so that the key never appears in a cache or in a tool that collects all reads. The response waits for the audit entry. */
+/* This is a POST, so that the key never appears in a cache or in a tool that collects all reads. The response waits for
+ * the audit entry. */
 void serve_reveal_recovery_key(struct call *call) {
     const struct backup_target *target = state_backup_target(call->lead->state);
     Conclave__Log__BackupSecrets *secrets = NULL;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Helpers for building the messages of drills. The messages have a bounded size, so an allocation that fails in an arena
- * of DRILL_ARENA_BYTES is fatal. */
+ * Helpers for building the messages of drills. The messages have a bounded size, so an allocation that fails in an
+ * arena of DRILL_ARENA_BYTES is fatal. */
 #ifndef CONCLAVE_SCHEDULER_READER_DRILLS_MESSAGES_H
 #define CONCLAVE_SCHEDULER_READER_DRILLS_MESSAGES_H
 

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Keeps a manifest from mixing two instants of a stack. Pure.
  *
- * A group is the volumes of one stack, or of one service without a stack, whose last scheduled snapshot was taken by the
- * same job. They are uploaded one by one. Each backup is staged until the whole group has one from that job, and
- * manifests name the previous backups until then. A volume's first backup is never staged, because it is better than none. */
+ * A group is the volumes of one stack, or of one service without a stack, whose last scheduled snapshot was taken by
+ * the same job. They are uploaded one by one. Each backup is staged until the whole group has one from that job, and
+ * manifests name the previous backups until then. A volume's first backup is never staged, because it is better than
+ * none. */
 #ifndef CONCLAVE_SCHEDULER_STATE_BACKUPS_BACKUP_GROUPS_H
 #define CONCLAVE_SCHEDULER_STATE_BACKUPS_BACKUP_GROUPS_H
 

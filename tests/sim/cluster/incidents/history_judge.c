@@ -166,7 +166,8 @@ static void blame_judge(const struct verdict_input *in) {
     }
 }
 
-/* Nothing can be observed or recorded without a quorum, so its loss stands for the faults. Returns whether it was lost. */
+/* Nothing can be observed or recorded without a quorum, so its loss stands for the faults. Returns whether it was
+ * lost. */
 static bool quorum_judge(const struct verdict_input *in, unsigned faulty_masters) {
     uint64_t recorded_ms = 0, true_ms = in->c->health->longest_outage_ms;
     for (size_t i = 0; i < in->count; i++)

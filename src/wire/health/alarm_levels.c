@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "wire/alarm_levels.h"
+#include "wire/health/alarm_levels.h"
 
 #include <string.h>
 

@@ -4,8 +4,8 @@
  * An alarm counts from the feature level of the release that brought it. Below that level it is a warning: it is shown
  * in the same way, but `conclave status` still exits with 0. A new code needs no entry here, because it belongs to the
  * level that is not released yet. */
-#ifndef CONCLAVE_WIRE_ALARM_LEVELS_H
-#define CONCLAVE_WIRE_ALARM_LEVELS_H
+#ifndef CONCLAVE_WIRE_HEALTH_ALARM_LEVELS_H
+#define CONCLAVE_WIRE_HEALTH_ALARM_LEVELS_H
 
 #include <stdbool.h>
 #include <stdint.h>
