@@ -187,9 +187,9 @@ uint64_t replica_memory(const struct replica *replica) {
     return UINT64_MAX;
 }
 
-const char *replica_election_cause(const struct replica *replica) {
+struct election_reason replica_election_reason(const struct replica *replica) {
     (void)replica;
-    return NULL;
+    return (struct election_reason){0};
 }
 
 int replica_change_check(const struct replica *replica, const struct replica_change *change, struct err *err) {
