@@ -166,7 +166,7 @@ static void join(struct grouping *g, size_t i, size_t k) {
 }
 
 /* Returns the nearest explanation, or `i`. An entry joins only one, so that a shared symptom merges no incidents. */
-static size_t explanation_find(const struct grouping *g, size_t i, bool among_faults) {
+static size_t explanation_find(const struct grouping *g, size_t i, uint64_t closed_wall_ms, bool among_faults) {
     const struct incident_entry *e = g->items[i].entry;
     enum link link = link_of(e);
     size_t best = i;
@@ -174,6 +174,9 @@ static size_t explanation_find(const struct grouping *g, size_t i, bool among_fa
     for (size_t k = 0; k < g->count; k++) {
         const struct incident_entry *other = g->items[k].entry;
         if (k == i || entry_is_fault(other) != among_faults) continue;
+        if (e->begun_wall_ms > closed_wall_ms && !other->active && other->begun_wall_ms < closed_wall_ms &&
+            other->ended_wall_ms < e->begun_wall_ms)
+            continue;
         if (among_faults ? !fault_explains(other, e, link) : !service_explains(other, e)) continue;
         if (best == i || distance_ms(e, other) < distance_ms(e, g->items[best].entry)) best = k;
     }
@@ -203,8 +206,10 @@ void incidents_group(const struct state *state, struct grouping *g) {
             for (size_t k = 0; k < g->count; k++)
                 if (entry_is_fault(g->items[k].entry) && faults_are_one(g->items[k].entry, e)) join(g, i, k);
         } else {
-            size_t cause = explanation_find(g, i, true);
-            join(g, i, cause != i ? cause : explanation_find(g, i, false));
+            /* A drill ends with the recovery, so it has no aftermath. */
+            uint64_t closed_wall_ms = drill == GROUPING_END ? 0 : g->items[drill].entry->ended_wall_ms;
+            size_t cause = explanation_find(g, i, closed_wall_ms, true);
+            join(g, i, cause != i ? cause : explanation_find(g, i, closed_wall_ms, false));
         }
     }
     for (size_t i = 0; i < g->count; i++) {

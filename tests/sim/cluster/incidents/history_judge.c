@@ -68,7 +68,7 @@ static const char *causes_of(const struct partial_fault *f) {
         return master ? "down" : "unresponsive";
     case STRIKE_LARGE_PACKETS:
         if (master) return pair ? "dropping-packets MASTER_LINK_BROKEN" : "dropping-packets";
-        return pair ? "probes no-link LINK_BROKEN" : "probes";
+        return pair ? "probes no-link LINK_BROKEN AGENT_STALLED" : "probes";
     default:
         if (master) return pair ? "partitioned MASTER_LINK_BROKEN" : "down";
         return pair ? "unresponsive outages no-link LINK_BROKEN" : "unresponsive outages";
@@ -102,7 +102,7 @@ static void span_add(struct span *s, const struct verdict_input *in, const Entry
     uint64_t begin_ms = e->begun_wall_ms - in->epoch_ms, end_ms = begin_ms + e->duration_ms;
     if (s->entries++ == 0 || begin_ms < s->begin_ms) s->begin_ms = begin_ms;
     /* A relayed agent retries the direct path only after a backoff, so nobody sees when that path is repaired. */
-    if (strcmp(e->cause, "LINK_BROKEN") == 0 && end_ms > in->c->healed_ms) end_ms = in->c->healed_ms;
+    if (has_word("LINK_BROKEN AGENT_STALLED", e->cause) && end_ms > in->c->healed_ms) end_ms = in->c->healed_ms;
     if (end_ms > s->end_ms) s->end_ms = end_ms;
 }
 
