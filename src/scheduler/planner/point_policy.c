@@ -97,7 +97,9 @@ static bool is_due(const struct point_policy *policy, const struct state *state,
 static bool group_is_uploading(const struct state *state, const struct volume *volume, int *work) {
     bool has_begun = false;
     unsigned members = 0, remaining = 0;
-    if (backups_suspension(state) || backup_run_is_active(state_backup_target(state))) return false;
+    if (backups_suspension(state)) return false;
+    const struct backup_target *target = state_backup_target(state);
+    if (backup_run_is_active(target) && volume->snapshot_run < target->run) return false; /* the run needs its own */
     if ((!volume->upload_point && !volume->staged_backup) || backup_limit_fault(state, volume->role)) return false;
     *work -= (int)volume->neighbours->count / 10;
     for (const struct volume *v = NULL; (v = neighbour_after(volume->neighbours, v));) {

@@ -29,6 +29,19 @@ bool volume_is_backed_up(const struct state *state, const struct volume *volume)
     return state_backup_target(state) && volume_has_data(volume) && volume_protection(state, volume);
 }
 
+/* No manifest names a staged backup. If a newer snapshot has replaced the run's own halfway through the group, the run
+ * therefore also waits for the uploads of that snapshot. */
+static enum backup_progress staged_progress(const struct state *state, const struct volume *v, uint64_t run,
+                                            char ret_error[BACKUP_ERROR_MAX + 1]) {
+    const struct volume *awaited = v->upload_point ? v : backup_group_missing(state, v);
+    struct data_obstacle obstacle = {0};
+    if (!awaited || awaited->backup_run < run) return BACKUP_RUN_DONE; /* that volume decides the run's result */
+    upload_check(state, awaited, &obstacle);
+    bool is_blocked = obstacle.code && strcmp(obstacle.code, "pending") != 0;
+    (void)snprintf(ret_error, BACKUP_ERROR_MAX + 1, "%s", is_blocked ? obstacle.text : awaited->backup_error);
+    return *ret_error ? BACKUP_RUN_FAILED : BACKUP_RUN_PENDING;
+}
+
 enum backup_progress volume_backup_progress(const struct state *state, const struct volume *v,
                                             char ret_error[BACKUP_ERROR_MAX + 1]) {
     const struct backup_target *target = state_backup_target(state);
@@ -41,7 +54,8 @@ enum backup_progress volume_backup_progress(const struct state *state, const str
         (void)snapshot_volume_check(state, v, &obstacle);
     bool is_blocked = obstacle.code && strcmp(obstacle.code, "pending") != 0;
     (void)snprintf(ret_error, BACKUP_ERROR_MAX + 1, "%s", is_blocked ? obstacle.text : error);
-    if (v->backup_run >= run) return BACKUP_RUN_DONE;
+    if (v->backup_run >= run)
+        return run && v->staged_backup ? staged_progress(state, v, run, ret_error) : BACKUP_RUN_DONE;
     return is_blocked || v->failed_run >= run ? BACKUP_RUN_FAILED : BACKUP_RUN_PENDING;
 }
 
