@@ -48,7 +48,8 @@ def stored(target):
 
 
 def deploy_cache(bed, stack):
-    bed.up(stack, {"services": {"web": SERVER | {"volumes": ["cache:/cache"]}},
+    web = SERVER | {"volumes": ["cache:/cache"]}
+    bed.up(stack, {"services": {"web": web},
                    "volumes": {"cache": {"x-keep": False}}})
     bed.shell(f"{stack}-web", "echo page >/cache/page")
     until("the agent reports the cache", lambda: f"{stack}_cache" in states(bed))
