@@ -104,6 +104,7 @@ class Guide:
             response = site.api("POST", "drills", {"kind": "machine", "target": leader.name, "force": True})
             assert response.status == 409 and reason.encode() in response.body, response
 
+        site.down("shop")  # With two voters, x-failover would report a problem first.
         site.cli("members", "demote", site.hosts.masters.index(other) + 1)
         is_rejected("the quorum would be lost")
         other.stop("agent")

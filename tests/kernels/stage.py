@@ -44,6 +44,7 @@ services:
     network_mode: host
     restart: always
     stop_signal: SIGINT
+    {service_key}
     volumes: ["rows:{data}"]
     deploy: {{resources: {{reservations: {{memory: 256M}}}}}}
 volumes:
@@ -97,9 +98,9 @@ class Stage:
             machine.at_boot.append(f"""mkdir /run/witness {DATA}; mount --bind {own} /run/witness
                                        install {where}/server.sh {SERVER_FILE}""")
 
-    def up(self, keys: str) -> None:
+    def up(self, keys: str, service_key: str = "") -> None:
         file = self.site.where / "compose.yaml"
-        file.write_text(COMPOSE.format(server=SERVER_FILE, data=DATA, keys=keys))
+        file.write_text(COMPOSE.format(server=SERVER_FILE, data=DATA, keys=keys, service_key=service_key))
         self.site.do("up", "--wait", f"{2 * PATIENCE_S}s", str(file), timeout=3 * PATIENCE_S)
 
     def amcheck(self) -> str:

@@ -12,6 +12,8 @@ from stage import VOLUME, Stage, drbd, say, sides, until
 from uml.kit import TOP
 from uml.site import running
 
+HEALTH_CHECK = "healthcheck: {test: /usr/lib/postgresql/*/bin/pg_isready --host 127.0.0.1}"
+
 
 def drill(site, machine, status):
     words = "drill", "machine", machine.name, "--duration=90s", "--tolerance=2m"
@@ -28,7 +30,7 @@ def test_a_drill_fails_the_database_over_and_waits_for_the_resync(tmp_path):
     for machine in site.machines:
         machine.agent_variables["NOTIFY_SOCKET"] = "/run/notify"  # The guest's supervisor stands in for systemd.
     with running(site):
-        stage.up("{x-replicated: true, x-size: 128M}")
+        stage.up("{x-replicated: true, x-size: 128M}", HEALTH_CHECK)
         primary, secondary = sides(site, VOLUME)
         client = Client({machine.name: machine.address for machine in site.machines})
         until("the database stores rows", lambda: len(client.rows) > 10)
