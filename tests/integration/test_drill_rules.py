@@ -94,7 +94,9 @@ def test_the_kernel_cuts_both_directions_and_ends_the_cut_without_the_agent(bed)
     until("the cut has ended", lambda: sends_frames(bed, agent), pause=0.5)
     until("packets arrive again", lambda: received_packets(bed, agent) > received)
     agent.start()
-    [check] = report(bed, number)["checks"]
+    unproven = report(bed, number, status=2)
+    assert "too short to prove a failover" in unproven["problems"][-1]
+    [check] = unproven["checks"]
     assert check["method"] == "tcp" and check["measured_ms"] > 6000
     assert "conclave_drill" not in bed.hosts.on(agent, "nft", "list", "tables")
     assert agent.log.read_text().count("drill_cut") == 1
@@ -125,6 +127,43 @@ def test_a_late_order_is_not_injected(bed):
     agent.kill(signal.SIGCONT)
     assert "a2 was not cut off" in report(bed, number, status=1)["summary"]
     assert "drill_cut" not in agent.log.read_text()
+
+
+def test_a_failure_outside_the_target_fails_the_drill_and_has_its_own_incident(bed):
+    def incidents():
+        listed = bed.json("incidents", status=ANY)
+        return [one for one in listed if one["id"] not in earlier and "machine a3" in one["summary"]]
+
+    earlier = {one["id"] for one in bed.json("incidents", status=ANY)}
+    number = start(bed, "machine", "a2", "--duration", "4s")
+    await_fault(bed, number)
+    bed.agents[2].kill()
+    bed.agents[2].reap()
+    assert not any(one.get("drill") for one in until("the failure is recorded", incidents))
+    bed.agents[2].start()
+    assert "Machine a3 failed" in report(bed, number, status=2)["problems"][0]
+
+
+def test_the_plan_says_how_long_a_cut_must_be(bed):
+    def notes(duration):
+        plans = [("drill", "machine", name, "--plan", "--force", "--duration", duration) for name in ("a1", "a2")]
+        return "".join(bed.text(*words, status=ANY) for words in plans)
+
+    bed.cli("run", "--name", "single", "--constraint", "node.hostname!=a3", "sleep 900")
+    until("the plan warns", lambda: "too short to prove that single fails over; use --duration" in notes("2s"))
+    assert "too short" not in notes("5m")
+    bed.cli("down", "single")
+
+
+def test_a_pending_fault_blocks_changes_that_would_cost_the_quorum(bed):
+    number = start(bed, "leader", "--probe", f"tcp://{OUTSIDE}:9")  # The closed port keeps the fault pending.
+    other = int(bed.get(f"drills/{number}")["masters"][0]) % 3 + 1
+    assert "would lose quorum" in bed.text("members", "demote", other, status=1)
+    for verb in "demote", "remove":
+        response = bed.api("POST", "members", {"verb": verb, "id": other, "force": True})
+        assert response.status == 409 and b"would lose quorum during drill" in response.body, response
+    bed.cli("members", "transfer", other)
+    assert report(bed, number, status=1)["result"] == "aborted"
 
 
 def test_a_resent_request_kills_one_leader_and_a_missing_restart_fails_the_drill(bed):

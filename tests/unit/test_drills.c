@@ -155,14 +155,30 @@ static void verdict_is(const DrillProgress *progress, enum drill_result result, 
     struct arena arena;
     uint8_t packed[256];
     char *summary;
+    struct world w;
+    world_start(&w);
     arena_init(&arena, DRILL_ARENA_BYTES);
     plan.kind = plan.target = check.kind = check.name = check.service = (char *)"web";
+    FIELD_SET(&plan, duration_ms, 10000);
     FIELD_SET(&check, allowed_ms, 17000);
     FIELD_APPEND(&arena, &plan, checks, &check);
     const struct drill drill = {.plan = {packed, protobuf_c_message_pack(&plan.base, packed)}};
-    assert_int_equal(drill_judge(&drill, progress, &arena, &summary), result);
+    assert_int_equal(drill_judge(w.state, &drill, progress, &arena, &summary), result);
     if (reason) assert_non_null(strstr(summary, reason));
     arena_done(&arena);
+    world_close(&w);
+}
+
+static void an_outage_that_ends_with_the_cut_proves_no_failover(void **unused) {
+    Availability a = {.probed = true, .total_ms = 9000, .longest_ms = 9000, .last_up_ms = 60000};
+    Observation o = {.elapsed_ms = 60000, .n_checks = 1, .checks = (Availability *[]){&a}};
+    const DrillProgress p = {.observation = &o, .has_recovered_ms = true};
+    (void)unused;
+    verdict_is(&p, DRILL_PASSED, NULL);
+    a.total_ms = a.longest_ms = 10400;
+    verdict_is(&p, DRILL_FAILED, "too short to prove a failover; use --duration 18s");
+    a.from_ms = 10000;
+    verdict_is(&p, DRILL_PASSED, NULL);
 }
 
 static void each_way_of_doing_worse_fails_the_drill(void **unused) {
@@ -199,6 +215,7 @@ int main(void) {
         cmocka_unit_test(a_restarted_master_adopts_the_most_complete_observation),
         cmocka_unit_test(the_worse_measurement_of_a_url_counts_once),
         cmocka_unit_test(only_web_and_tcp_urls_without_credentials_are_probed),
+        cmocka_unit_test(an_outage_that_ends_with_the_cut_proves_no_failover),
         cmocka_unit_test(each_way_of_doing_worse_fails_the_drill),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

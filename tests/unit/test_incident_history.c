@@ -5,8 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/drills/report.h"
 #include "scheduler/notify/admission.h"
 #include "scheduler/notify/grouped_alerts.h"
+#include "scheduler/notify/impact.h"
 #include "scheduler/notify/tracker.h"
 #include "scheduler/state/command.h"
 #include "state_world.h"
@@ -227,6 +229,78 @@ static void one_alert_follows_a_cause_and_hides_nothing_else(void **unused) {
     assert_string_equal(messages_within(60), "+a fails|+b fails|+c fails|-host1|");
 }
 
+/* Starts a cut of host1, which runs master 1. */
+static const struct drill *drill_start(void) {
+    DrillReport plan = CONCLAVE__DRILL_API__DRILL__INIT;
+    uint32_t agent = world_agent(&w, 1);
+    uint8_t packed[64];
+    plan.kind = plan.target = (char *)"host1";
+    plan.n_machines = plan.n_masters = 1;
+    plan.machines = &plan.target;
+    plan.masters = (uint64_t[]){1};
+    DO(drill_begin, .kind = DRILL_MACHINE, .target = plan.target, .user = (char *)"", .n_agents = 1, .agents = &agent,
+       .duration_ms = 10000, .plan = {protobuf_c_message_pack(&plan.base, packed), packed});
+    for (enum drill_phase phase = DRILL_STARTING; phase <= DRILL_RECOVERING; phase++)
+        assert_int_equal(DO(drill_step, .drill = 1, .phase = phase), OUTCOME_OK);
+    return state_drill_active(w.state);
+}
+
+static void a_failure_outside_a_drill_has_its_own_incident_and_an_unmarked_alert(void **unused) {
+    unsigned alerts = 0;
+    (void)unused;
+    webhook_set(1);
+    uint64_t drill = drill_start()->incident_entry, other = MACHINE("host2");
+    assert_int_equal(incident_of(MACHINE("host1")), drill);
+    assert_int_equal(incident_of(BEGIN(INCIDENT_MASTER, "1", .cause = "down", .master = 1)), drill);
+    assert_int_equal(incident_of(BEGIN(INCIDENT_MASTER, "2", .cause = "down", .master = 2)), other);
+    assert_int_equal(incident_of(BEGIN(INCIDENT_QUORUM, .cause = "masters-unavailable")), other);
+    service_fails("unrelated", NULL);
+    (void)messages_within(30);
+    for (const struct notice *n = NULL; (n = state_notice_after(w.state, n)); alerts++)
+        assert_int_equal(alert_is_of_drill(w.state, n), strstr(n->name, "host1") != NULL);
+    assert_int_equal(alerts, 3);
+    struct notice ungrouped = {.kind = (char *)"master", .name = (char *)"1", .begun_wall_ms = lead.now_ms};
+    assert_true(alert_is_of_drill(w.state, &ungrouped));
+    ungrouped.name = (char *)"2";
+    assert_false(alert_is_of_drill(w.state, &ungrouped));
+}
+
+static void a_failure_outside_the_target_fails_the_drill(void **unused) {
+    Conclave__Drill__Observation o = {0};
+    const DrillProgress p = {.observation = &o, .has_recovered_ms = true};
+    struct grouping groups;
+    struct incident incident;
+    struct arena arena;
+    struct buf text;
+    char *summary;
+    (void)unused;
+    arena_init(&arena, DRILL_ARENA_BYTES);
+    webhook_set(1);
+    end(MACHINE("earlier"));
+    const struct drill *drill = drill_start();
+    end(MACHINE("host1"));
+    BEGIN(INCIDENT_MASTER, "1", .master = 1);
+    BEGIN(INCIDENT_ELECTION, "2", .cause = "operator", .master = 3);
+    assert_int_equal(drill_judge(w.state, drill, &p, &arena, &summary), DRILL_PASSED);
+    end(MACHINE("host2"));
+    BEGIN(INCIDENT_MASTER, "2", .master = 2);
+    BEGIN(INCIDENT_QUORUM, .cause = "masters-unavailable", .text = "No quorum");
+    assert_int_equal(drill_judge(w.state, drill, &p, &arena, &summary), DRILL_FAILED);
+    assert_non_null(strstr(summary, "Machine host2 failed. Master 2 failed. No quorum"));
+
+    pass(20000);
+    DO(drill_step, .drill = 1, .phase = DRILL_FINISHED, .has_result = true, .result = DRILL_FAILED, .summary = summary);
+    assert_string_equal(drill_report(drill, &arena)->problems[0], summary);
+    incidents_group(w.state, &groups);
+    assert_true(incident_collect(&groups, grouping_find(&groups, drill->incident_entry), NULL, &incident));
+    buf_init(&text, INCIDENT_SUMMARY_BYTES);
+    incident_summary_write(&incident, &text);
+    assert_non_null(memmem(text.data, text.len, summary, strlen(summary)));
+    assert_non_null(strstr(messages_within(1), "+DRILL_FAILED Drill 1 failed: there were"));
+    buf_done(&text);
+    arena_done(&arena);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_new_leader_ends_an_entry_with_its_whole_duration, set_up, tear_down),
@@ -236,6 +310,9 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_full_class_drops_only_its_own_ended_entries, set_up, tear_down),
         cmocka_unit_test_setup_teardown(overlapping_in_time_is_not_a_common_cause, set_up, tear_down),
         cmocka_unit_test_setup_teardown(one_alert_follows_a_cause_and_hides_nothing_else, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_failure_outside_a_drill_has_its_own_incident_and_an_unmarked_alert, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_failure_outside_the_target_fails_the_drill, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "scheduler/apply/apply.h"
+#include "scheduler/apply/apply_notice.h"
 
 enum outcome_code apply_drill_begin(struct apply *a, const Conclave__Log__DrillBegin *c) {
     struct state *state = a->state;
@@ -48,6 +49,12 @@ static uint64_t history_add(struct apply *a, const struct drill *drill, const ch
     return incident_entry_add(a->state, &facts, a->wall_ms);
 }
 
+static void failure_alert(struct apply *a, const struct drill *drill) {
+    char text[INCIDENT_TEXT_MAX + 1] = "Drill ";
+    drill_describe(drill, text + strlen(text), sizeof text - strlen(text));
+    notices_add_past_alarm(a, "DRILL_FAILED", text, a->wall_ms, a->wall_ms);
+}
+
 /* Nothing can cancel a scheduled fault, so the drill stays active, and blocks other drills, until that has ended. */
 static bool step_is_allowed(const struct state *state, const struct drill *d, const Conclave__Log__DrillStep *c) {
     if (c->phase == d->phase) return true;
@@ -80,5 +87,6 @@ enum outcome_code apply_drill_step(struct apply *a, const Conclave__Log__DrillSt
     if (drill->incident_entry) incident_entry_end(a->state, history_add(a, drill, "step"), a->wall_ms);
     incident_entry_end(a->state, drill->incident_entry, a->wall_ms);
     drill->finished_wall_ms = a->wall_ms;
+    if (drill->result == DRILL_FAILED) failure_alert(a, drill);
     return OUTCOME_OK;
 }

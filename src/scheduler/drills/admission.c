@@ -66,6 +66,21 @@ char *drill_masters_obstacle(const struct drill_host *host, struct arena *arena)
     return NULL;
 }
 
+/* Names the slowest failover that may outlast this cut, among those that a longer cut can test. */
+static void short_cut_note_add(DrillReport *plan, struct arena *arena) {
+    const DrillCheck *slowest = NULL;
+    for (size_t i = 0; i < plan->n_checks; i++) {
+        const DrillCheck *c = plan->checks[i];
+        if (!c->service || !c->predicted_ms || c->predicted_ms >= DRILL_DURATION_MAX_MS) continue;
+        if (!slowest || c->predicted_ms > slowest->predicted_ms) slowest = c;
+    }
+    if (!slowest || slowest->predicted_ms + plan->tolerance_ms < plan->duration_ms) return;
+    FIELD_APPEND(arena, plan, notes,
+                 drill_text(arena, "The cut %s too short to prove that %s fails over; %s.",
+                            slowest->predicted_ms < plan->duration_ms ? "may be" : "is", slowest->name,
+                            drill_duration_advice(slowest->predicted_ms + plan->tolerance_ms, arena)));
+}
+
 static void checks_complete(DrillReport *plan, const Request *r, struct arena *arena) {
     uint64_t longest_ms = 0;
     for (size_t i = 0; i < plan->n_checks; i++)
@@ -150,6 +165,7 @@ void drill_admit(const struct drill_host *host, const Request *r, const Conclave
     FIELD_SET(plan, recovery_ms, r->has_recovery_ms ? r->recovery_ms : RECOVERY_MS);
     if (r->has_duration_ms) plan->duration_ms = r->duration_ms;
     if (r->has_tolerance_ms) plan->tolerance_ms = r->tolerance_ms;
+    if (is_cut) short_cut_note_add(plan, arena); /* before the predictions are limited to the duration */
     checks_complete(plan, r, arena);
     if (is_cut) notes_add(lead->state, plan, arena);
     if (drill_plan_has_master(plan, lead->leader_id)) {

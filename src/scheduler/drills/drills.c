@@ -11,6 +11,8 @@
 #include "scheduler/drills/injector.h"
 #include "scheduler/drills/observer.h"
 #include "scheduler/drills/report.h"
+#include "scheduler/node/drill_quorum.h"
+#include "scheduler/node/members.h"
 #include "scheduler/reader/reader.h"
 #include "wire/protobuf.h"
 
@@ -73,7 +75,8 @@ static void step_propose(struct drills *d, const struct drill *drill, enum drill
     step.phase = phase;
     step.progress.data = drill_alloc(&arena, conclave__drill__progress__get_packed_size(d->run.progress));
     step.progress.len = conclave__drill__progress__pack(d->run.progress, step.progress.data);
-    if (phase == DRILL_FINISHED) FIELD_SET(&step, result, drill_judge(drill, d->run.progress, &arena, &step.summary));
+    if (phase == DRILL_FINISHED)
+        FIELD_SET(&step, result, drill_judge(d->lead->state, drill, d->run.progress, &arena, &step.summary));
     d->proposes_start = drill->phase == DRILL_PREPARING && phase == DRILL_STARTING;
     d->proposing = leader_propose(d->lead, NULL, COMMAND_OF(drill_step, &step), on_step_applied, d) == 0;
     d->run.checkpoint_ms = clock_mono_ms() + CHECKPOINT_MS;
@@ -95,9 +98,14 @@ static enum drill_phase prepare(struct drills *d, const struct drill *drill) {
     const char *awaited = injector_awaited(&run->injector, drill, CONCLAVE__DRILL__STATUS__STATE__READY);
     if (run->progress->error) return DRILL_FINISHED;
     if (!awaited) awaited = silent_url(&d->observer);
-    if (clock_mono_ms() - run->begun_ms < (awaited ? PREPARE_MAX_MS : PREPARE_MIN_MS)) return DRILL_PREPARING;
+    bool is_changing = members_changing(d->host.parts->members);
+    if (clock_mono_ms() - run->begun_ms < (awaited || is_changing ? PREPARE_MAX_MS : PREPARE_MIN_MS))
+        return DRILL_PREPARING;
     if (awaited)
         run->progress->error = drill_text(&run->arena, "%s did not respond, so the fault was not started", awaited);
+    else if (is_changing || !drill_keeps_quorum(d->lead, d->observer.plan, NULL))
+        run->progress->error =
+            drill_text(&run->arena, "a master failed or the voters changed before the fault; see conclave members ls");
     else
         run->progress->error = drill_masters_obstacle(&d->host, &run->arena);
     return run->progress->error ? DRILL_FINISHED : DRILL_STARTING;

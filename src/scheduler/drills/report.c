@@ -2,16 +2,18 @@
 #include "scheduler/drills/report.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "scheduler/drills/availability.h"
 #include "scheduler/drills/prober.h"
 #include "wire/protobuf.h"
 
-#define SECONDS(ms) ((double)(ms) / 1e3)
+#define SECONDS(ms)      ((double)(ms) / 1e3)
+#define CUT_END_ERROR_MS 250 /* an agent may start and end its cut slightly early */
 
 DrillReport *drill_plan_load(const struct drill *drill, struct arena *arena) {
     const ProtobufCMessageDescriptor *type = &conclave__drill_api__drill__descriptor;
-    DrillReport *plan = drill->plan.len ? protobuf_load(type, drill->plan.data, drill->plan.len, arena) : NULL;
+    DrillReport *plan = drill_plan_parse(drill, arena);
     return plan && plan->n_checks <= DRILL_CHECKS_MAX + DRILL_URLS_MAX ? plan : drill_message_new(arena, type);
 }
 
@@ -22,10 +24,10 @@ DrillProgress *drill_progress_load(const struct drill *drill, struct arena *aren
     return p ? p : drill_message_new(arena, type);
 }
 
-bool drill_plan_has_master(const DrillReport *plan, uint64_t id) {
-    for (size_t i = 0; i < plan->n_masters; i++)
-        if (plan->masters[i] == id) return true;
-    return false;
+char *drill_duration_advice(uint64_t allowed_ms, struct arena *arena) {
+    if (allowed_ms >= DRILL_DURATION_MAX_MS)
+        return drill_text(arena, "use --duration %ds and a smaller --tolerance", DRILL_DURATION_MAX_MS / 1000);
+    return drill_text(arena, "use --duration %" PRIu64 "s or more", allowed_ms / 1000 + 1);
 }
 
 static void check_measure(DrillCheck *check, Availability a, int64_t now_ms) {
@@ -70,6 +72,34 @@ static char *check_problem(const DrillReport *r, const DrillCheck *c, const Avai
                       c->name, SECONDS(c->measured_ms), SECONDS(c->predicted_ms), SECONDS(r->tolerance_ms), reason);
 }
 
+/* The return of the target may have ended such an outage, so its length says nothing about a real failure. */
+static bool failover_is_unproven(const DrillReport *r, const DrillCheck *c) {
+    if (!r->duration_ms || c->whole_drill || c->worse || !c->has_from_ms) return false;
+    return c->from_ms <= OUTAGE_MIN_MS && c->from_ms + c->longest_ms + CUT_END_ERROR_MS >= r->duration_ms;
+}
+
+/* Returns NULL unless the entry is a failure. A leader that crashes and restarts at once leaves only an election. */
+static char *failure_text(const struct incident_entry *e, struct arena *arena) {
+    if (e->kind == INCIDENT_QUORUM) return e->text;
+    if (e->kind == INCIDENT_MACHINES) return drill_text(arena, "More machines failed than the target has");
+    if (e->kind == INCIDENT_MACHINE) return drill_text(arena, "Machine %s failed", e->name);
+    if (e->kind == INCIDENT_MASTER || (e->kind == INCIDENT_ELECTION && !strcmp(e->cause, "connection-lost")))
+        return drill_text(arena, "Master %" PRIu64 " failed", e->master);
+    return NULL;
+}
+
+/* Lists the unplanned failures that were recorded since the fault was scheduled, or returns NULL. */
+static char *unplanned_failures(const struct state *state, const struct drill *drill, const DrillReport *plan,
+                                struct arena *arena) {
+    const char *list = "";
+    for (const struct incident_entry *e = state_incident_entry(state, drill->incident_entry); e;
+         e = incident_entry_after(state, e)) {
+        const char *text = drill_plan_explains(plan, e) ? NULL : failure_text(e, arena);
+        if (text && !strstr(list, text)) list = drill_text(arena, "%s. %s", list, text);
+    }
+    return *list ? drill_text(arena, "there were failures outside the target (see conclave incidents)%s", list) : NULL;
+}
+
 static void problems_add(DrillReport *r, const DrillProgress *p, struct arena *arena) {
     const Conclave__DrillApi__Election *e = r->election;
     for (size_t i = 0; p->observation && i < r->n_checks && i < p->observation->n_checks; i++)
@@ -91,13 +121,29 @@ static void problems_add(DrillReport *r, const DrillProgress *p, struct arena *a
         FIELD_APPEND(arena, r, problems,
                      drill_text(arena, "the cluster did not recover within %.0f s: %s", SECONDS(r->recovery_ms),
                                 r->waiting_for ? r->waiting_for : "see conclave status"));
+    for (size_t i = 0; i < r->n_checks; i++)
+        if (failover_is_unproven(r, r->checks[i]))
+            FIELD_APPEND(arena, r, problems,
+                         drill_text(arena, "%s was down for the whole cut, which was too short to prove a failover; %s",
+                                    r->checks[i]->name, drill_duration_advice(r->checks[i]->allowed_ms, arena)));
 }
 
-enum drill_result drill_judge(const struct drill *drill, const DrillProgress *progress, struct arena *arena,
-                              char **ret_summary) {
+/* The summary is the first problem. It preserves the unplanned failures, which the incident history drops later. */
+static void summary_prepend(DrillReport *r, struct arena *arena) {
+    if (!r->summary || (r->n_problems && !strcmp(r->problems[0], r->summary))) return;
+    FIELD_APPEND(arena, r, problems, NULL);
+    for (size_t i = r->n_problems - 1; i > 0; i--)
+        r->problems[i] = r->problems[i - 1];
+    r->problems[0] = r->summary;
+}
+
+enum drill_result drill_judge(const struct state *state, const struct drill *drill, const DrillProgress *progress,
+                              struct arena *arena, char **ret_summary) {
     *ret_summary = progress->error;
     if (progress->error) return DRILL_ABORTED;
     DrillReport *r = measured_plan(drill, progress, arena);
+    *ret_summary = unplanned_failures(state, drill, r, arena);
+    if (*ret_summary) return DRILL_FAILED;
     problems_add(r, progress, arena);
     if (!r->n_problems) return DRILL_PASSED;
     *ret_summary = r->problems[0];
@@ -162,7 +208,10 @@ DrillReport *drill_report(const struct drill *drill, struct arena *arena) {
     if (drill->phase < DRILL_FAULT || drill->result == DRILL_ABORTED || progress->error)
         return record_add(drill_plan_load(drill, arena), drill);
     DrillReport *r = record_add(measured_plan(drill, progress, arena), drill);
-    if (drill->result == DRILL_FAILED) problems_add(r, progress, arena);
+    if (drill->result == DRILL_FAILED) {
+        problems_add(r, progress, arena);
+        summary_prepend(r, arena);
+    }
     timeline_add(r, drill, arena);
     return r;
 }

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "scheduler/node/drill_quorum.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/node/master_zones.h"
 #include "scheduler/node/voter_policy.h"
@@ -73,6 +74,7 @@ static void on_role_changed(void *ctx, int status, const char *why) {
 
 static void role_change(struct voters *voters, const struct replica_change *change) {
     struct err err;
+    if (drill_member_change_check(voters->lead, change, &err) != 0) return;
     if (!members_change_begin(voters->members)) return;
     if (replica_change(voters->lead->replica, change, on_role_changed, voters->members, &err) != 0)
         members_change_end(voters->members);

@@ -51,6 +51,39 @@ static void notice_parse(const struct notice *notice, uint64_t *ret_entry, uint6
     *ret_impact = strtoull(end, NULL, 10);
 }
 
+/* Returns the number of the entry that the notice reports, or 0. */
+static uint64_t notice_entry(const struct state *state, const struct notice *notice) {
+    char name[NOTICE_NAME_MAX + 1], subject[INCIDENT_NAME_MAX + 1];
+    const struct problem p = notice_problem(notice, name);
+    struct incident_facts key;
+    uint64_t number = 0, impact;
+    if (notice_is_of_incident(notice)) {
+        notice_parse(notice, &number, &impact);
+        return number;
+    }
+    if (!strcmp(p.kind, "machine"))
+        key = (struct incident_facts){INCIDENT_MACHINE, .name = p.name};
+    else if (!strcmp(p.kind, "master"))
+        key = (struct incident_facts){INCIDENT_MASTER, .name = p.name};
+    else if (!problem_entry_key(state, &p, subject, &key))
+        return 0;
+    for (const struct incident_entry *e = NULL; (e = incident_entry_after(state, e));) {
+        if (e->kind != key.kind || strcmp(e->name, key.name) != 0 || e->begun_wall_ms > notice->begun_wall_ms) continue;
+        if (e->kind == INCIDENT_ALARM ? !strcmp(e->subject, key.subject) : entry_severity(e) == p.severity)
+            number = e->number;
+    }
+    return number;
+}
+
+bool alert_is_of_drill(const struct state *state, const struct notice *notice) {
+    const struct incident_entry *drill = incident_drill_at(state, notice->begun_wall_ms);
+    struct grouping g;
+    if (!drill) return false;
+    incidents_group(state, &g);
+    size_t position = grouping_find(&g, notice_entry(state, notice));
+    return position != GROUPING_END && g.items[position].first == g.items[grouping_find(&g, drill->number)].first;
+}
+
 static void alerts_find(struct rewrite *r) {
     for (const struct notice *n = NULL; (n = state_notice_after(r->state, n));) {
         uint64_t entry, impact;

@@ -7,8 +7,12 @@
 #define CONCLAVE_SCHEDULER_NOTIFY_GROUPED_ALERTS_H
 
 #include "scheduler/notify/grouping.h"
+#include "scheduler/state/notices.h"
 
 /* `problems` has the alarms and the problems of services. Appends the result. */
 void alerts_group(const struct state *state, const struct buf *problems, uint64_t wall_ms, struct buf *ret);
+/* Whether the alert fired during a drill and belongs to its incident. Receivers may mute such alerts, so one with an
+ * unknown cause does not count. */
+bool alert_is_of_drill(const struct state *state, const struct notice *notice);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "base/array.h"
 #include "base/reason_codes.h"
+#include "scheduler/node/drill_target.h"
 #include "scheduler/state/services/services.h"
 #include "wire/health/agents.h"
 #include "wire/health/masters.h"
@@ -183,28 +184,51 @@ static size_t explanation_find(const struct grouping *g, size_t i, uint64_t clos
     return best;
 }
 
-/* A drill is recorded before its fault, so the order of the entries is more exact than their estimated starts. */
-static bool drill_explains(const struct incident_entry *drill, const struct incident_entry *e) {
+/* The history can outlast a drill's record. Without the plan, only what began with the fault belongs to the drill. */
+static bool drill_explains(const struct incident_entry *drill, const DrillPlan *plan, const struct incident_entry *e) {
     if (e->kind == INCIDENT_DRILL) return !strcmp(e->name, drill->name);
-    return (entry_is_fault(e) || e->kind == INCIDENT_ELECTION) && begins_during(e, drill, 0);
+    if ((!entry_is_fault(e) && e->kind != INCIDENT_ELECTION) || !begins_during(e, drill, 0)) return false;
+    return plan ? drill_plan_explains(plan, e) : distance_ms(e, drill) <= DRILL_LEAD_MS + TOGETHER_MS;
+}
+
+/* Joins each drill with its steps and planned faults, and marks those. A drill is recorded before its fault, so the
+ * order of the entries is more exact than their estimated starts. */
+static void drills_group(const struct state *state, struct grouping *g, bool *ret_of_drill) {
+    size_t drill = GROUPING_END;
+    const DrillPlan *plan = NULL;
+    struct arena arena;
+    arena_init(&arena, DRILL_PLAN_ARENA_BYTES);
+    for (size_t i = 0; i < g->count; i++) {
+        const struct incident_entry *e = g->items[i].entry;
+        ret_of_drill[i] = drill != GROUPING_END && drill_explains(g->items[drill].entry, plan, e);
+        if (ret_of_drill[i]) {
+            join(g, i, drill);
+        } else if (e->kind == INCIDENT_DRILL) {
+            const struct drill *record = state_drill(state, strtoull(e->name, NULL, 10));
+            plan = record ? drill_plan_parse(record, &arena) : NULL;
+            drill = i;
+        }
+    }
+    arena_done(&arena);
 }
 
 void incidents_group(const struct state *state, struct grouping *g) {
     uint16_t last[INCIDENT_ENTRIES_MAX];
+    bool of_drill[INCIDENT_ENTRIES_MAX] = {0};
     size_t drill = GROUPING_END;
     g->count = 0;
     for (const struct incident_entry *e = NULL; (e = incident_entry_after(state, e)); g->count++)
         g->items[g->count] = (struct grouped_entry){e, (uint16_t)g->count, GROUPING_END};
+    drills_group(state, g, of_drill);
     for (size_t i = 0; i < g->count; i++) {
         const struct incident_entry *e = g->items[i].entry;
-        bool of_drill = drill != GROUPING_END && drill_explains(g->items[drill].entry, e);
-        if (of_drill) {
-            join(g, i, drill);
-        } else if (e->kind == INCIDENT_DRILL) {
+        if (of_drill[i]) continue;
+        if (e->kind == INCIDENT_DRILL) {
             drill = i;
         } else if (entry_is_fault(e)) {
             for (size_t k = 0; k < g->count; k++)
-                if (entry_is_fault(g->items[k].entry) && faults_are_one(g->items[k].entry, e)) join(g, i, k);
+                if (!of_drill[k] && entry_is_fault(g->items[k].entry) && faults_are_one(g->items[k].entry, e))
+                    join(g, i, k);
         } else {
             /* A drill ends with the recovery, so it has no aftermath. */
             uint64_t closed_wall_ms = drill == GROUPING_END ? 0 : g->items[drill].entry->ended_wall_ms;

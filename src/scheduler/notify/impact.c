@@ -80,6 +80,10 @@ void incident_summary_write(const struct incident *incident, struct buf *ret) {
     if (incident_kind_is_problem(root->kind) && *root->name)
         (void)buf_printf(ret, "%s %s: ", incident_kind_name(root->kind), root->name);
     (void)buf_append_str(ret, root->text);
+    /* A drill's result also covers the time without a quorum, in which the history records no outages. */
+    for (size_t i = 0; i < incident->count; i++)
+        if (incident->entries[i]->kind == INCIDENT_DRILL && incident->entries[i] != root)
+            (void)buf_printf(ret, ". %s", incident->entries[i]->text);
     impact_write(incident, root, ret);
 }
 

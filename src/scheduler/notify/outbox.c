@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "scheduler/notify/grouped_alerts.h"
 #include "scheduler/notify/subject.h"
-#include "scheduler/state/incidents/history.h"
 
 #define BACKOFF_MS_MAX  60000
 #define UNTRIED_WAIT_MS 4000   /* the longest backoff while a probe could try a new message */
@@ -137,7 +137,7 @@ bool outbox_next(struct outbox *o, const struct state *state, uint64_t now_ms, s
     if (i >= owed.count) return false;
     o->items[i].brief |= o->items[i].strikes > 0;
     *ret = (struct message){owed.items[i].notice, owed.items[i].id, o->items[i].event, .brief = o->items[i].brief};
-    ret->drill = incident_drill_at(state, ret->notice->begun_wall_ms) != NULL;
+    ret->drill = alert_is_of_drill(state, ret->notice);
     return true;
 }
 
