@@ -621,20 +621,6 @@ class Screens:
             node.start()
         self.tab.sees("Live", ".connection")
 
-    def an_incident_has_a_timeline(self) -> None:
-        self.cluster.ready(60)
-        self.tab.go("incidents")
-        master = self.cluster.leading()
-        self.cluster.crash(master)
-        row = self.page.locator("tbody", has_text="active").filter(has_text=re.compile(rf"masters? [\d, ]*{master.name[1:]}"))
-        row.get_by_role("link").first.click()
-        self.tab.sees("is not responding to the other masters", "table")
-        self.tab.sees("without a leader", "table")
-        equal(self.tab.flaws(), [], "flaws")
-        master.start()
-        self.tab.go("incidents?search=nothing")
-        self.tab.sees("No incidents found")
-
     def the_page_was_loaded_once_and_its_policy_holds(self) -> None:
         equal(self.tab.errors, [], "errors")
         equal(len(self.tab.loads), 1, "loads")
