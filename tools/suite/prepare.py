@@ -35,6 +35,7 @@ LARGE = {
 AREAS_WITH_DOWNLOADS = {"lint", "integration", "asan-clusters", "hosts"}
 # A script that sets CONCLAVE_BIN to a release does so to generate its expected data, which no test run does.
 RELEASE_USED = re.compile(r'(?<!"CONCLAVE_BIN": )\breleases\.program\((?:"(\w+)")?')
+RELEASE_PASSED = re.compile(r'(?:\brelease=|parametrize\("\w+", \[)"([0-9a-f]{7,8})"')     # to a fixture
 PACKAGES = {
     "lint": "lint", "asan": "sanitizers", "fuzz": "sanitizers", "tsan": "sanitizers", "asan-clusters": "sanitizers",
     "integration": "integration", "clients": "clients", "jepsen": "jepsen", "hosts": "hosts",
@@ -68,7 +69,7 @@ def _releases_used(program: Program) -> set[str]:
     rows = (TOP / "tests/releases/releases.tsv").read_text().splitlines()
     guarded = {row.split()[0] for row in rows if not row.startswith("#")}
     asked = {commit for name in program.files if name.endswith(".py")
-             for commit in RELEASE_USED.findall((TOP / name).read_text())}
+             for pattern in (RELEASE_USED, RELEASE_PASSED) for commit in pattern.findall((TOP / name).read_text())}
     if "" not in asked:
         return asked
     return (asked - {""}) | ({commit for commit in guarded if commit in program.name} or guarded)
