@@ -146,7 +146,8 @@ def running(request, tmp_path_factory):
             stack.callback(cluster.stop)
             cluster.start()
             cluster.ready(PATIENCE)
-            cluster.conclave("config", "set", "webhook_grouping", "0", status=0)
+            if scenario not in AT_LEVEL_3:
+                cluster.conclave("config", "set", "webhook_grouping", "0", status=0)
             cluster.conclave("config", "set", "webhook_url", hook.url("hook"), status=0)
             hook.hears("test", "webhook", "")
             started[scenario] = pool.submit(scenario, cluster, hook), cluster, hook

@@ -21,7 +21,7 @@
 
 #define TABLE        "conclave_drill"
 #define UPLINKS_MAX  256
-#define HOOK_EGRESS  1  /* NF_NETDEV_EGRESS, which headers before Linux 5.16 lack */
+#define HOOK_EGRESS  1  /* the netdev egress hook, which headers before Linux 5.16 lack */
 #define TYPE_IFINDEX 20 /* tells the nft program how to print the elements */
 #define PRIORITY     (-1000)
 #define NOTICE_MS    100  /* the minimum time between the transaction and the start */

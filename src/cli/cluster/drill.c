@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * conclave drill starts a drill and follows it. The masters complete it even if this command ends. */
+ * Starts a drill and follows it. The masters complete it even if this command ends. */
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>

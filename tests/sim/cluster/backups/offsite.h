@@ -6,7 +6,7 @@
  *   agent_jobs.c     what an agent's backup jobs need from their process
  *   administrator.c  the commands, and what conclave backup restore --missing sends
  *   disasters.c      the faults, and the scenes after healing
- *   checks.c         the invariants
+ *   checks.c         the safety and liveness checks
  *   planted_bugs.c   the mutants */
 #ifndef CONCLAVE_TESTS_SIM_CLUSTER_BACKUPS_OFFSITE_H
 #define CONCLAVE_TESTS_SIM_CLUSTER_BACKUPS_OFFSITE_H
