@@ -35,7 +35,7 @@ LARGE = {
 AREAS_WITH_DOWNLOADS = {"lint", "integration", "asan-clusters", "hosts"}
 # A script that sets CONCLAVE_BIN to a release does so to generate its expected data, which no test run does.
 RELEASE_USED = re.compile(r'(?<!"CONCLAVE_BIN": )\breleases\.program\((?:"(\w+)")?')
-RELEASE_PASSED = re.compile(r'(?:\brelease=|parametrize\("\w+", \[)"([0-9a-f]{7,8})"')     # to a fixture
+RELEASE_PASSED = re.compile(r'(?:\brelease=| program\(|parametrize\("\w+", \[)"([0-9a-f]{7,8})"')
 PACKAGES = {
     "lint": "lint", "asan": "sanitizers", "fuzz": "sanitizers", "tsan": "sanitizers", "asan-clusters": "sanitizers",
     "integration": "integration", "clients": "clients", "jepsen": "jepsen", "hosts": "hosts",
