@@ -282,6 +282,13 @@ static bool backups_are_short(const struct state *state) {
     return rows <= SHORT_ROWS && (!target || target->snapshots <= SHORT_PASSED / COMPARED);
 }
 
+static bool estimate_is_short(const struct question *q, const struct state *state, uint64_t agents, uint64_t written,
+                              uint64_t passed) {
+    if (shows_stocks(q) && agents <= SHORT_ROWS) written += reserved_count(state) / 2;
+    if (q->kind >= QUESTION_TASKS && written > q->limit) written = q->limit;
+    return written <= SHORT_ROWS && passed <= SHORT_PASSED;
+}
+
 bool question_is_short(const struct question *q, const struct state *state) {
     struct state_counts counts;
     state_counts(state, &counts);
@@ -361,7 +368,5 @@ bool question_is_short(const struct question *q, const struct state *state) {
         if (*q->search || q->by_agent) passed *= COMPARED;
         break;
     }
-    if (shows_stocks(q) && agents <= SHORT_ROWS) written += reserved_count(state) / 2;
-    if (q->kind >= QUESTION_TASKS && written > q->limit) written = q->limit;
-    return written <= SHORT_ROWS && passed <= SHORT_PASSED;
+    return estimate_is_short(q, state, agents, written, passed);
 }
