@@ -22,7 +22,7 @@
 #include "wire/health/agents.h"
 #include "wire/canonical.h"
 #include "wire/resources_reserved.h"
-#include "scheduler/events/clock_news.h"
+#include "scheduler/events/schedule_news.h"
 
 /* Keys of the first fields of mesos.v1.TaskStatus. */
 enum { KEY_TASK_ID = 0x0a, KEY_STATE = 0x10, KEY_DATA = 0x1a, KEY_MESSAGE = 0x22 };
@@ -418,7 +418,7 @@ static void backup_events(struct event_watch *w, const struct state *state, cons
 
 static void clock_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c) {
     struct point_news news;
-    clock_news_make(state, c, w->future_ms, &news);
+    schedule_news_make(state, c, w->future_ms, &news);
     if (c->job_rewind)
         tell_service(w, state_service_by_name(state, c->job_rewind->name), news.type, "%s", news.detail);
     else
@@ -718,7 +718,7 @@ void event_watch_before(struct event_watch *w, const struct state *state, const 
     w->rebooted = command->agent_register && registers_after_reboot(state, command->agent_register);
     w->stopped = command->task_report ? reported_stop(state, command->task_report) : NULL;
     w->compared = command->replica_step && replica_step_ends_comparison(state, command->replica_step);
-    w->future_ms = clock_news_replaced_ms(state, command);
+    w->future_ms = schedule_news_replaced_ms(state, command);
     if (command->lease_end) lock_remember(w, state_lock_of(state, command->lease_end->task));
     if (command->incident_change) w->active_rows = incident_rows_active(state, command->incident_change);
     if (command->batch_change) batch_remember(w, state, command);

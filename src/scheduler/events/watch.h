@@ -25,7 +25,7 @@ struct event_watch {
     bool rebooted;        /* the command registers a known agent with another boot id */
     const char *stopped;  /* why the planner has stopped the copy whose end the command reports, or NULL */
     const char *user;     /* who gave the command, or NULL */
-    uint64_t future_ms;   /* clock_news_replaced_ms */
+    uint64_t future_ms;   /* schedule_news_replaced_ms */
     uint32_t removed_of;  /* the framework of the batch that the command removes, or 0 */
     uint64_t active_rows; /* of an IncidentChange: incident_rows_active */
     char batch[24];       /* the text of EVENT_BATCH in `next` */

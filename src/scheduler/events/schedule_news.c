@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "scheduler/events/clock_news.h"
+#include "scheduler/events/schedule_news.h"
 
 #include <stdio.h>
 
@@ -28,7 +28,7 @@ static bool completes_cluster_backup(const struct state *state, const Conclave__
     return r && r->work == BACKUP_WORK(WRITE) && !r->revoked && !c->has_failure && state_backup_target(state);
 }
 
-uint64_t clock_news_replaced_ms(const struct state *state, const Conclave__Log__Command *c) {
+uint64_t schedule_news_replaced_ms(const struct state *state, const Conclave__Log__Command *c) {
     const struct service *job = c->job_rewind ? state_service_by_name(state, c->job_rewind->name) : NULL;
     if (job) return job->due_after * 1000;
     const struct volume *volume = scheduled_volume(state, c->volume_snapshot);
@@ -37,8 +37,8 @@ uint64_t clock_news_replaced_ms(const struct state *state, const Conclave__Log__
     return wall_is_in_future(last_ms, c->wall_ms) ? last_ms : 0;
 }
 
-void clock_news_make(const struct state *state, const Conclave__Log__Command *c, uint64_t replaced_ms,
-                     struct point_news *ret) {
+void schedule_news_make(const struct state *state, const Conclave__Log__Command *c, uint64_t replaced_ms,
+                        struct point_news *ret) {
     char replaced_text[TIME_TEXT_BYTES], next_text[TIME_TEXT_BYTES];
     const char *replaced = time_text(replaced_ms / 1000, replaced_text);
     ret->agent = NULL;
