@@ -110,15 +110,15 @@ class Face(unittest.TestCase):
         self.assertEqual((self.face("gate", "--valid", "4500")[0], self.asked), (0, []))
         self.face("gate", "--valid", "4500", "--fresh")
         self.assertEqual(len(self.asked), len(set(self.asked)))
-        self.assertEqual(len(self.asked), 104)
+        self.assertEqual(len(self.asked), 120)
 
     def test_the_gate_can_fail(self):
         for share, code, text in [({"red": 1}, 1, "red: seeds"), ({"invalid": 6}, 2, "did too little"),
-                                  ({"invalid": 100}, 2, "valid seeds of 2600"),
+                                  ({"invalid": 100}, 2, "valid seeds of 3000"),
                                   ({"faults": {"crash": 1.0, "eio": 0.002}}, 1, "eio struck 0.20%"),
                                   ({"red": 1, "invalid": 50}, 1, "did too little")]:
             self.share = share
-            found, _, talk = self.face("gate", "--valid", "2600", "--fresh")
+            found, _, talk = self.face("gate", "--valid", "3000", "--fresh")
             self.assertEqual(found, code, share)
             self.assertIn("NOT MET", talk)
             self.assertIn(text, talk)
