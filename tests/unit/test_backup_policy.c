@@ -50,9 +50,9 @@ static struct model {
     struct point_policy points;
     struct backup_leases leases;
     struct worker workers[WORKERS_MAX];
-    bool cut[AGENTS + 1];
-    uint32_t failure;    /* of all work from now on */
-    unsigned slowness_s; /* the longest that work takes */
+    bool cut[AGENTS + 2]; /* by agent number, with room for one spare agent */
+    uint32_t failure;     /* of all work from now on */
+    unsigned slowness_s;  /* the longest that work takes */
     /* the storage */
     Conclave__Backup__Manifest *manifests[MANIFESTS_MAX]; /* the oldest first */
     size_t manifest_count;
