@@ -9,7 +9,7 @@
  - a `conclave` command or flag that the program lacks
  - a term of docs/internals/GLOSSARY.md that its file does not mention
  - an alarm that docs/ALARMS.md does not explain, a key of the configuration that docs/reference/SETTINGS.md does not, and "words"
-   of the program in docs/TROUBLESHOOTING.md that it never says
+   of the program in docs/reference/DIAGNOSTICS.md that it never says
  - a page, or a heading of one, that is not there although a message, a man page, an alert or a unit file points to it
  - numbers of papers outside the project, like I-07"""
 import posixpath
@@ -31,7 +31,7 @@ LINK = re.compile(r"\]\(([\w./-]*)#([\w-]+)\)")
 IDENTIFIER = re.compile(r"`([a-z]+(?:_[a-z0-9]+)+)(?:\(\))?`")
 ALARMS = "docs/ALARMS.md"
 SETTINGS = "docs/reference/SETTINGS.md"
-TROUBLESHOOTING = "docs/TROUBLESHOOTING.md"
+MESSAGES = "docs/reference/DIAGNOSTICS.md"
 PAGE = r"(?P<page>(?:reference/|internals/)?[A-Z][A-Z-]+\.md)"
 # The forms of a pointer: the page alone; see A heading in MONITORING.md; MONITORING.md, "A heading".
 POINTERS = [re.compile(rf"(?<![\w-]){PAGE}"), re.compile(rf"\b[Ss]ee +(?P<heading>[A-Z][^.:;\"]*?) +in +{PAGE}"),
@@ -205,7 +205,7 @@ def quotation_faults(text: str, said: str) -> list:
     for quoted in (" ".join(at.split()) for at in QUOTATION.findall(text)):
         parts = [re.escape(part) for part in PLACE.split(quoted)]
         if not re.search(".{1,60}?".join(parts), said):
-            faults.append(f'{TROUBLESHOOTING}: the program does not say "{quoted}"')
+            faults.append(f'{MESSAGES}: the program does not say "{quoted}"')
     return faults
 
 
@@ -257,7 +257,7 @@ def main() -> int:
     every = own.union(*map(words_of, code))
     structs = {key: members for text in program.values() for key, members in structs_of(text).items()}
     faults += glossary_faults(texts[GLOSSARY], texts)
-    faults += quotation_faults(texts[TROUBLESHOOTING], "\n".join(map(strings_of, program.values())))
+    faults += quotation_faults(texts[MESSAGES], "\n".join(map(strings_of, program.values())))
     documents = {name: anchors(text) for name, text in texts.items() if name.endswith(".md")}
     for name in paths:
         if (name in texts or name.startswith(POINTING)) and not name.endswith(".md") and not name.startswith(ABOUT_PAGES):

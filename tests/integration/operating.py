@@ -219,7 +219,7 @@ class Day:
         self._secret = self._hosts[ONE].do("conclave", "user", "add", "test", "admin").strip()
         self._well(agents=3)
         self._follow("Check cluster health")
-        self._follow("Monitor a cluster")
+        self._follow("Troubleshooting")
 
     def add_an_agent_and_change_its_settings(self) -> None:
         self._follow("Add an agent", HOST=FOUR)
