@@ -152,7 +152,8 @@ class SettingUp:
 
     def the_commands_of_the_manual_adopt_a_clone_and_make_it_a_new_machine(self) -> None:
         """host2 gets the disk of host3. The agent exits there, because the machine ID differs."""
-        create, reset, adopt = re.findall(r"^(conclave .*?) +#", (TOP / "docs/reference/CLONES.md").read_text(), re.M)
+        section = (TOP / "docs/reference/HOST-CHANGES.md").read_text().split("\n## Cloned and moved machines\n")[1]
+        create, reset, adopt = re.findall(r"^(conclave .*?) +#", section.partition("\n## ")[0], re.M)
         reset = reset.replace("TOKEN", TOKEN.search(sh(self._one, create))[1])
         sh(self._one, reset, 1, "a host that runs a master")
         sh(self._three, reset, 1, "may be the original")
