@@ -84,7 +84,7 @@ def cluster_replace(hosts: StackHosts, user) -> None:
 
 
 def test_all_rows_and_files_are_restored_into_a_new_cluster(hosts, user):
-    user.type("conclave up")
+    user.type("compose up")
     sql(hosts, f"create table orders as select n, md5(n::text) as text from generate_series(1, {ROWS}) n")
     hosts.inside("site-app", "mkdir /files/a && head -c 999999 /dev/urandom >/files/a/photo && chown 33 /files/a/photo")
     saved = sql(hosts, DIGEST), files(hosts)

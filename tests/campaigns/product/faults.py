@@ -134,7 +134,7 @@ def restored_masters(turn: Turn) -> Iterator[bool]:
     trial.lanes_done.wait()
     for machine, disk in zip(masters, disks, strict=True):
         apply(turn, machine, "restore_disk", disk)
-    # docs/RECOVERY.md#all-masters-were-rolled-back: users repeat their changes, and no volume is deleted.
+    # docs/reference/RECOVERY-RULES.md#all-masters-were-rolled-back: users repeat changes; no volume is deleted.
     trial.tolerated_alarms.add("MASTERS_ROLLED_BACK")
     trial.webhook.posts.clear()
     for fact in [*trial.facts.values(), *(fact for stack in trial.stacks.values() for fact in stack.facts)]:

@@ -69,7 +69,7 @@ def check_at_rest(trial: Trial, stack: Stack) -> None:
         if one["job"] or one.get("reason_code") == "FAILOVER_AT_RISK" and one["phase"] == "steady":
             continue
         if one.get("reason_code") == "ROLLED_BACK" and one["phase"] == "steady" and stack.was_rolled_back:
-            continue  # docs/ALERTS.md#alert-types: only `up` or a change clears it, and a rollback may change nothing.
+            continue  # docs/reference/ALERT-RULES.md: only `up` or a change clears it; a rollback may change nothing.
         if one["stack_service"] == "setup" and "The host was restarted" in one["reason"]:
             continue  # A power cut has interrupted it, and it has restart: "no".
         if one["trouble"] or one["status"] not in AT_REST:

@@ -138,7 +138,7 @@ def repair(project: Project, rng: Random) -> bool:
 
 
 def choose_secondary(project: Project, rng: Random) -> bool:
-    """A replica cannot be promoted while the primary serves (docs/REPLICATED-VOLUMES.md#recover-a-volume-manually)."""
+    """A replica cannot be promoted while the primary serves (docs/reference/REPLICATION.md#manual-promotion)."""
     database = rng.choice(project.databases)
     secondary = project.volume(database).get("replication", {}).get("secondary")
     if not secondary or not project.is_strict:

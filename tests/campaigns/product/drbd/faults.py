@@ -127,7 +127,7 @@ def restored_host(runner: "Runner", rng: Random) -> None:
 
 
 def restored_masters(runner: "Runner", rng: Random) -> None:
-    """The users deploy again afterward, as docs/RECOVERY.md#all-masters-were-rolled-back tells them to."""
+    """The users deploy again afterward, as docs/reference/RECOVERY-RULES.md#all-masters-were-rolled-back says."""
     trial, term = runner.trial, runner.trial.get("status")["term"]
     trial.note("# The disks of all masters are saved.")
     saved = {master: master.save_disk() for master in runner.hosts.masters}
