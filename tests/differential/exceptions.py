@@ -15,7 +15,7 @@ from probes import Facts
 from run_cli import TOP
 from scenario import Scenario
 
-TABLE = TOP / "docs/reference/COMPOSE-DIFFERENCES.md"
+TABLE = TOP / "docs/reference/COMPOSE-COMMANDS.md"
 NET_RAW_AND_MKNOD = 1 << 13 | 1 << 27
 
 

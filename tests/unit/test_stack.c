@@ -376,7 +376,7 @@ static void files_may_be_saved_in_other_ways(void **state) {
 
 /* ---- the manual ---- */
 
-static char manual[20000];
+static char manual[100000];
 
 /* Returns the rule of the section whose table has the key in its first column. -1: none has. */
 static int manual_rule(const char *path) {

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Scenarios that exist to provoke a row of docs/reference/COMPOSE-DIFFERENCES.md.
+# Scenarios that exist to provoke a row of docs/reference/COMPOSE-COMMANDS.md#differences-from-docker-compose.
 missing-directory:
   files:
     compose.yaml: {services: {web: {image: $PLAIN, volumes: ["./missing:/seed"]}}}
