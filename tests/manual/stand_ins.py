@@ -34,6 +34,7 @@ IMAGES = {
     "library/postgres:17": [
         *server(5432, "rows"),
         script("pg_isready", "wget -qO- 127.0.0.1:5432"),
+        script("pg_dump", "cat /var/lib/postgresql/data/table"),
         script("psql", 'echo "$1 got $(cat)"'),
     ],
     "acme/shop:7": [*server(8000, "the shop"), script("shop", "echo $1 found $(wget -qO- db:5432) | grep rows")],

@@ -35,7 +35,7 @@ class Turn:
         self.user = user or (self.app.owner if step.lane else "")
         self.is_old = self.rng.random() < trial.plan.old_clients and trial.old_program != trial.bed.program
         if step.lane and self.app.has("worker", "linked-mount"):
-            self.is_old = False  # docs/SECRETS.md#nested-mounts: the client resolves the link.
+            self.is_old = False  # docs/reference/STORAGE.md#nested-mounts: the client resolves the link.
         self.strict = trial.calm  # whether a valid command must succeed
         self.directory = trial.where
         self.commands = 0

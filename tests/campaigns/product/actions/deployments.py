@@ -34,7 +34,7 @@ def submit(turn: Turn, release: Release, line: str, may_fail: bool = False) -> O
     stack, app = turn.stack, turn.app
     builds = app.has("build") and (line.startswith("up") or "--build" in line)
     if release.schema != stack.schema:
-        stack.disrupt(Guarantee.WEB)  # docs/VOLUMES.md#how-volumes-affect-updates-and-failures
+        stack.disrupt(Guarantee.WEB)  # docs/reference/STORAGE.md#how-volumes-affect-updates-and-failures
         stack.schema = None
     images: set[Hashable] = {release.image.rpartition(":")[2]}
     if app.has("build"):
@@ -187,7 +187,7 @@ def record_return(turn: Turn, outcome: Outcome, release: str | None) -> None:
     """Notes a rollback to `release`, which is None if the model cannot tell."""
     stack = turn.stack
     stack.was_rolled_back = True
-    if release and "push" not in outcome.output:  # docs/IMAGES.md#remove-the-images-of-old-versions
+    if release and "push" not in outcome.output:  # docs/reference/IMAGE-STORE.md#remove-the-images-of-old-versions
         turn.require(outcome)
     if "--keep-secrets" not in outcome.line:
         stack.secret.forget()

@@ -60,7 +60,7 @@ def remove_data(turn: Turn) -> None:
 
 @action("volume abandon, volume choose", weight=0.5, needs=("db",))
 def abandon_and_choose(turn: Turn) -> None:
-    """docs/VOLUMES.md#recover-a-missing-or-conflicting-volume: `choose` undoes `abandon`."""
+    """docs/reference/STORAGE.md#recover-a-missing-or-conflicting-volume: `choose` undoes `abandon`."""
     machine = home(turn)
     if turn.strict:
         turn.stack.withdraw()

@@ -35,7 +35,7 @@ def one_off_read(turn: Turn) -> None:
 
 @action("stack run, compose run", needs=("db",))
 def one_off_write(turn: Turn) -> None:
-    """docs/reference/ONE-OFF.md#volumes-and-exclusive-copies"""
+    """docs/reference/COMPOSE-COMMANDS.md#volumes-and-exclusive-copies"""
     turn.is_old = False
     line = f"{one_off(turn)} db /part write /data/note {turn.label}"
     outcome = turn.attempt(line)
