@@ -2,8 +2,7 @@
 """Every command in a block of a user's guide is typed on `conclave dev`. Each guide gets a new cluster.
 
 A new line in one of these guides is typed without a change here, and must exit with 0. The operator's guides are typed
-by tests/integration/operating.py, and those of TYPED_ELSEWHERE by tests in tests/containers. Commands that
-`conclave dev` cannot run are listed in RUN_ON_KERNELS."""
+by tests/integration/operating.py. test_guide_coverage.py lists the tests of the remaining guides."""
 
 import gzip
 import json
@@ -16,9 +15,8 @@ from unittest import mock
 
 import pytest
 from cluster import TOP, wait_until
-from guide import PATIENCE, User, command_blocks, commands_of, text_of
+from guide import PATIENCE, User, commands_of, text_of
 from images import tool
-from operating_manual import Manual
 from run_cli import BINARY
 from webhook_receiver import receiving
 
@@ -37,25 +35,6 @@ VARIABLES = {
     "LANG": "C.UTF-8",
     "CONCLAVE_RUN_DIR": str(WHERE / "run"),
     "CONCLAVE_ELECTION_MS": "3000",
-}
-TYPED_ELSEWHERE = {
-    "HTTPS.md": "test_https",
-    "DEPLOY-FROM-CI.md": "test_https",
-    "BACKUPS.md": "test_backup_commands",
-    "DUMP-BACKUPS.md": "test_backups",
-    "FLOATING-IP.md": "test_floating_ip",
-}
-# These need a Docker engine. The named test types the client's commands, and ./dev dockerfile runs the full builds.
-RUN_IN_DOCKER = {"CLIENT-IMAGE.md": "tests/integration/docker_and_ipv6.py"}
-# Replication needs two kernels. For each command of the page: the file in tests/kernels that runs it, and the call.
-RUN_ON_KERNELS = {
-    "REPLICATED-VOLUMES.md": {
-        "conclave volume ls": ("stage.py", 'site.conclave("volume", "ls",'),
-        "conclave volume show rows": ("test_disks.py", 'site.conclave("volume", "show", VOLUME)'),
-        "conclave volume verify rows": ("test_volume_life.py", 'site.do("volume", "verify", VOLUME)'),
-        "conclave volume verify --repair rows": ("test_disks.py", 'site.do("volume", "verify", "--repair", VOLUME)'),
-        "conclave volume repair rows": ("test_disks.py", 'site.do("volume", "repair", VOLUME)'),
-    },
 }
 GUIDES: dict[str, tuple] = {}  # by page: its text, and the function that types it
 
@@ -147,6 +126,10 @@ def compose(user: User) -> None:
 @guide("JOBS.md")
 def jobs(user: User) -> None:
     start(user)
+    user.write("compose.yaml", user.block("x-schedule"))
+    user.type("job history cleanup")
+    user.run("conclave job run cleanup")
+    user.until("conclave logs cleanup", "cleaning up")
     user.type("job run nightly")
     user.until("conclave job history nightly", "finished")
     user.type("job ls", "nightly")
@@ -209,6 +192,8 @@ def tasks(user: User) -> None:
     user.type("task show", "(?i)running")
     user.type("task logs", "^serving$")
     user.type("task stats", "(?i)mem")
+    user.type("compose exec", "^rows$")
+    user.type("compose run", "^CONCLAVE_ONE_OFF=1$")
     user.type("exec web.1", "^in web$", stdin="echo in $CONCLAVE_SERVICE\n")
     user.type("exec db.1", "^shop got the dump$")
 
@@ -235,7 +220,8 @@ def containers(user: User) -> None:
 def networks(user: User) -> None:
     start(user)
     user.write("compose.yaml", user.block("networks: [front, back]"))
-    user.type("conclave up", "3 of 3 copies are up")
+    user.type("compose up")
+    assert len(copies(user, "web")) == 3
     user.type("curl http://127.0.0.21/", "^the shop$")
     user.run("conclave task exec networks-web.1 -- wget -qO- db:5432", "^rows$")
     user.write("proxied/compose.yaml", user.block("traefik.http.routers.shop.rule"))
@@ -253,17 +239,19 @@ def volumes(user: User) -> None:
     start(user)
     file = "/var/lib/postgresql/data/table"
     user.run("conclave agent drain a2")  # The guide moves the volume there.
-    user.type("run --name db")
+    user.write("compose.yaml", user.block("name: shop"))
+    user.type("compose up")
     user.run(f"conclave agent undrain a2 && conclave task exec db.1 'echo row >{file}'")
-    user.type("volume ls", "dbdata")
+    user.type("volume ls", "shop_rows")
     user.type("volume move")
-    user.until("conclave ps db", r"running.*127\.0\.0\.22|127\.0\.0\.22.*running")
+    user.until("conclave ps db", r"healthy.*127\.0\.0\.22")
     user.run(f"conclave task exec db.1 cat {file}", "^row$")
     user.type("volume load")
     user.run("tar -xOf db.tar", "^row$")
     user.run("conclave run --image debian:12 -v restored:/data:ro cat /data/table", "^row$")
     user.type("volume rm")
     assert "restored" not in user.run("conclave volume ls")
+    user.type("psql", "got row$")
 
 
 @guide("SNAPSHOTS.md")
@@ -271,7 +259,7 @@ def snapshots(user: User) -> None:
     start(user)
     file = "/var/lib/postgresql/data/table"
     user.write("compose.yaml", user.block("x-backup: true"))
-    user.type("conclave up", "enable snapshots")
+    user.type("compose up", "enable snapshots")
     user.run(f"conclave task exec shop-db.1 'echo row >{file}'")
     user.type("SCHEMA=2", r"snapshot \w+ taken")
     user.run(f"conclave task exec shop-db.1 rm {file}")
@@ -295,7 +283,7 @@ def images(user: User) -> None:
     user.write("compose.yaml", user.block("build: ."))
     user.write("index.html", "built here\n")
     user.write("Dockerfile", "FROM localhost/app:1.2\nCOPY index.html /www/\nCMD httpd -f -p 0.0.0.0:8000 -h /www\n")
-    user.type("conclave up")
+    user.type("compose up")
     user.until("curl -s http://127.0.0.21:8000/", "^built here$")
     user.type("image push", r"images\.conclave/app:1\.2@sha256:")
     user.type("image ls", r"app\b.*3/3")
@@ -307,6 +295,10 @@ def images(user: User) -> None:
 def logs(user: User) -> None:
     start(user)
     user.run("conclave run --name db --image postgres:17")
+    user.write("compose.yaml", "services: {site: {image: 'nginx:1.27'}}")
+    user.run("conclave compose up --wait")
+    user.until("conclave logs site", "serving")
+    user.type("compose logs", "^site-1 .*serving")
     command = "echo $AGE-$CONCLAVE_SLOT; sleep 600"
     user.run(f"conclave run --name web --count 2 --image debian:12 -e AGE=old '{command}'")
     user.run("conclave update web -e AGE=new")
@@ -319,6 +311,16 @@ def logs(user: User) -> None:
     assert "new-" not in user.type("--previous", "old-1", "old-2")
     user.type("--all", "old-1", "new-1")
     user.type("--timestamps", r"\d\d:\d\d:\d\d.*new-1")
+
+
+@guide("FAILOVER.md")
+def failover(user: User) -> None:
+    start(user)
+    user.write("compose.yaml", user.block("x-failover: true"))
+    user.type("--dry-run", "failover-db")
+    user.type("--wait")
+    user.run("conclave compose exec web wget -qO- db:5432", "^rows$")
+    user.type("--survives", "failover-db, indefinitely", status=2)  # Agents that share a kernel cannot replicate.
 
 
 @guide("ALERTS.md")
@@ -353,7 +355,8 @@ def secrets(user: User) -> None:
     user.write("compose.yaml", user.block("POSTGRES_PASSWORD_FILE"))
     for name in "password.txt", "token", "motd":
         user.write(name, f"text of {name}")
-    user.run("conclave up && conclave task exec secrets-db.1 'cat $POSTGRES_PASSWORD_FILE'", "text of password.txt")
+    user.type("compose up")
+    user.run("conclave task exec secrets-db.1 'cat $POSTGRES_PASSWORD_FILE'", "text of password.txt")
     user.type("secret ls", "api-token", "motd", "secrets_password")
     user.type("secret show", "text of motd")
     user.type("secret rm")
@@ -371,6 +374,9 @@ def placement(user: User) -> None:
     user.type("agent ls", "rack:r3")
     placed = user.type("--name cache", "127.0.0.21", "127.0.0.22")
     assert "127.0.0.23" not in placed
+    user.write("compose.yaml", user.block("max_replicas_per_node"))
+    user.type("compose up")
+    assert sorted(copy["host"] for copy in copies(user, "web")) == ["127.0.0.21", "127.0.0.22"]
     user.type("--gpus 1", f"^{stand_ins.GPU}$")
 
 
@@ -444,28 +450,6 @@ def test_the_commands_of_a_guide_work_as_they_stand(page):
     finally:
         user.run(f"test ! -e {DEV} || conclave dev clean")
         tool("umount", SHARED.parent)
-
-
-def test_no_guide_has_commands_that_nobody_types():
-    of_operators, typed = Manual().text, GUIDES.keys() | TYPED_ELSEWHERE.keys() | RUN_ON_KERNELS.keys()
-    for page, test in TYPED_ELSEWHERE.items():
-        assert f'typist("{page}"' in (TOP / f"tests/containers/{test}.py").read_text()
-    for page, test in RUN_IN_DOCKER.items():
-        assert f'"docs/{page}"' in (TOP / test).read_text()
-        typed.add(page)
-    others = {path.name: path.read_text() for path in (TOP / "docs").glob("*.md") if path.name not in typed}
-    blocks = [(page, block) for page, text in others.items() for block in command_blocks(text)]
-    assert blocks
-    assert [(page, block) for page, block in blocks if block not in of_operators] == []
-    indented = re.compile(r"\n\n {4,}\S")  # a block without a fence
-    assert [page for page, (text, _) in GUIDES.items() if indented.search(re.sub(r"(?s)```.*?```", "-", text))] == []
-
-
-@pytest.mark.parametrize("page", RUN_ON_KERNELS)
-def test_kernel_tests_run_every_command_of_a_guide(page):
-    assert set(commands_of(text_of(page))) == RUN_ON_KERNELS[page].keys()
-    for command, (file, call) in RUN_ON_KERNELS[page].items():
-        assert call in (TOP / "tests/kernels" / file).read_text(), f"{file} no longer runs: {command}"
 
 
 def test_a_block_is_split_into_its_commands():
