@@ -2,16 +2,16 @@
 # ./dev containers NAME [ARG...]: the long runs of tests/containers.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
-[[ ${1:-} =~ ^(applications|crash_matrix|drills|encrypted_tunnel|failover|figures|first_pull|real_names|shop|shop_data|site_recovery|tenant_nginx|traefik|tunnel|wagtail_site)$ ]] ||
+[[ ${1:-} =~ ^(applications|crash_matrix|drills|encrypted_tunnel|failover|figures|first_pull|real_names|shop|shop_data|site_recovery|tenant_nginx|traefik|tunnel|tutorial|wagtail_site)$ ]] ||
     usage_error "say applications, crash_matrix, drills, encrypted_tunnel, failover, figures, first_pull," \
-        "real_names, shop, shop_data, site_recovery, tenant_nginx, traefik, tunnel or wagtail_site"
+        "real_names, shop, shop_data, site_recovery, tenant_nginx, traefik, tunnel, tutorial or wagtail_site"
 [[ $1 != site_recovery || ${2:-} =~ ^(s3|sftp)$ ]] || usage_error "specify the storage: s3 or sftp"
 if [[ -z ${CONCLAVE_BIN:-} ]]; then # a binary that is given is used as it is
     bash tools/dev/deps.sh build unit containers
     build_release
 fi
 python=python3
-if [[ $1 =~ ^(applications|drills|encrypted_tunnel|failover|first_pull|real_names|shop|shop_data|site_recovery|tenant_nginx|traefik|tunnel|wagtail_site)$ ]]; then
+if [[ $1 =~ ^(applications|drills|encrypted_tunnel|failover|first_pull|real_names|shop|shop_data|site_recovery|tenant_nginx|traefik|tunnel|tutorial|wagtail_site)$ ]]; then
     set=${1/tenant_nginx/applications}
     set=${set#encrypted_}
     bash tools/dev/deps.sh "${set/real_names/applications}"
