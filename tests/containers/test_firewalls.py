@@ -151,7 +151,9 @@ def test_firewalld(site):
         alarm = site.alarm_of(CODES[0], "(firewalld) blocks stacks: copy to copy, between machines, outbound, DNS")
         assert "the tunnel" in alarm["text"]
         site.follow(alarm, shell, "firewall-cmd --reload")
-        shell("firewall-cmd --add-service=conclave-agent --add-service=conclave-master")
+        shell("firewall-cmd --permanent --add-service=conclave-master")
+        shell("firewall-cmd --permanent --add-service=conclave-agent")
+        shell("firewall-cmd --reload")
         assert "5051/tcp 30900-30999/tcp 4789/udp" in shell("firewall-cmd --info-service=conclave-agent")
         socket.create_connection((site.agents[0].host, 5051), PATIENCE).close()
 

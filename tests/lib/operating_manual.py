@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The README and the operator's pages as a test reads them, and the operator who types what they say, as it stands and nothing else.
 
-The operator's pages are those under "Operate" in the index, docs/README.md, so a new page is typed from its first day, and MORE_PAGES.
+PAGES lists the operator's pages. tests/manual/test_guide_coverage.py fails for a guide that no test types.
 
 The first line of a block of commands says where they are typed; that of a file says which it is, and on which host:
 
@@ -23,8 +23,11 @@ from cluster import TOP
 from systemd_host import SystemdHost
 
 PLACE = re.compile(r"# (?:(?P<path>/\S+) )?on (?P<place>your machine|(?:each )?HOST|\d[\d.]+\d)(?P<each>, for each HOST)?")
-MORE_PAGES = ("INSTALL.md", "FROM-MESOS.md", "FRAMEWORKS.md", "reference/ACCESS-RULES.md", "reference/DIAGNOSTICS.md", "reference/LIBMESOS.md",
-              "reference/RELEASES.md")
+GUIDES = ("INSTALL", "OPERATING", "ACCESS", "MONITORING", "UPGRADING", "DRILLS", "RECOVERY", "CLOUD", "ALARMS",
+          "TROUBLESHOOTING", "FROM-MESOS", "FRAMEWORKS")
+REFERENCES = ("ACCESS-RULES", "COMPATIBILITY", "DIAGNOSTICS", "FAILURES", "HOST-CHANGES", "HOSTS", "LIBMESOS",
+              "MESOS-MIGRATION", "RECOVERY-RULES", "RELEASES")
+PAGES = (*(f"{name}.md" for name in GUIDES), *(f"reference/{name}.md" for name in REFERENCES))
 # How a command begins: the test that has it instead, and its words there. None: no test has dnf or an OpenStack.
 ELSEWHERE = {
     "tar -xf conclave-": ("tests/platforms/installs.py", "tar -xf conclave"),
@@ -44,6 +47,9 @@ ELSEWHERE = {
     "conclave backup restore --missing": ("tests/containers/test_backup_recovery.py", '"restore", "--missing"'),
     "host1# conclave drill ": ("tests/integration/drill_guide.py", "docs/DRILLS.md"),
     "host1# conclave incidents": ("tests/integration/drill_guide.py", 'self._type("incidents")'),
+    "conclave join-token create --agent": ("tests/integration/setting_up.py", "docs/reference/HOST-CHANGES.md"),
+    "conclave clone ": ("tests/integration/setting_up.py", "docs/reference/HOST-CHANGES.md"),
+    "conclave join 10.0.0.1 TOKEN --agent": ("tests/integration/setting_up.py", "join 10.0.0.1 {token} --agent"),
     "dnf ": None,
     "CONCLAVE_JOIN='10.0.0.1 TOKEN' dnf ": None,
     "openstack stack ": None,
@@ -138,9 +144,7 @@ class Readme:
 
 class Manual:
     def __init__(self):
-        group = re.search(r"^## Operate\n(.*?)^## ", _read("docs/README.md"), re.M | re.S)[1]
-        pages = [*re.findall(r"^\| \[[^]]+\]\((.+?)\) \|", group, re.M), *MORE_PAGES]
-        self.text = DATA.sub("", "\n".join(_read(f"docs/{page}") for page in pages))
+        self.text = DATA.sub("", "\n".join(_read(f"docs/{page}") for page in PAGES))
         self.sections, rows = {}, set()
         for part in re.split(r"^(?=#+ .*\n\n)", self.text, flags=re.M):
             title = part.partition("\n")[0].lstrip("# ")
