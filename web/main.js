@@ -11,6 +11,7 @@ import { Notice, Title } from './parts/basics.js';
 import { dialog, open, toast } from './parts/dialog.js';
 import { Find } from './parts/find.js';
 import { Leaderless } from './parts/leaderless.js';
+import { Navigation } from './parts/navigation.js';
 import { Batch } from './screens/batch.js';
 import { Batches } from './screens/batches.js';
 import { Frameworks } from './screens/frameworks.js';
@@ -75,11 +76,7 @@ const Header = ({ screen }) => html`
       </svg>
       Conclave
     </a>
-    <nav class="tabs" aria-label="Main navigation">
-      ${Object.keys(MENU).map((name) => html`
-        <a href=${link(name.toLowerCase())}
-          aria-current=${[screen, `${screen}s`, `${screen}es`].includes(name.toLowerCase()) ? 'page' : null}>${name}</a>`)}
-    </nav>
+    <${Navigation} screen=${screen} />
     <${Connection} />
     <button onClick=${find} aria-keyshortcuts="/">Find<kbd class="wide" aria-hidden="true">/</kbd></button>
     <${Logout} />

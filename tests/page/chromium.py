@@ -13,14 +13,15 @@ sys.path.insert(0, str(PACKAGES / "python"))
 from playwright.sync_api import expect, sync_playwright  # noqa: E402
 
 WAIT_MS = 60_000
-LOOKS = (("light", 1280), ("dark", 390), ("dark", 1280), ("light", 390))
+PHONE, DESKTOP = 390, 1366
+LOOKS = (("light", DESKTOP), ("dark", PHONE), ("dark", DESKTOP), ("light", PHONE))
 expect.set_options(timeout=WAIT_MS)
 
 
 class Tab:
     def __init__(self, browser):
         self.browser = browser
-        self.page = browser.new_page(viewport={"width": 1280, "height": 800})
+        self.page = browser.new_page(viewport={"width": DESKTOP, "height": 800})
         self.page.set_default_timeout(WAIT_MS)
         self.devtools = self.page.context.new_cdp_session(self.page)
         self.errors, self.loads = [], []

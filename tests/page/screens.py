@@ -84,7 +84,7 @@ class Screens:
     def empty_screens_say_what_to_type(self) -> None:
         leader = self.cluster.leading()
         self.tab.load(next(node for node in self.cluster.masters if node is not leader).host)
-        for screen, text in (("Stacks", "conclave up"), ("Services", "conclave run --name"), ("Tasks", "conclave run 'echo"), ("Machines", "conclave agent"),
+        for screen, text in (("Apps", "conclave up"), ("Services", "conclave run --name"), ("Tasks", "conclave run 'echo"), ("Cluster", "conclave agent"),
                              ("Frameworks", "/api/v1/scheduler"), ("Overview", "can tolerate the loss of 1 master")):
             self.tab.click(screen, "link")
             self.tab.sees(text)
@@ -166,7 +166,7 @@ class Screens:
         self._with_log("log.style.maxHeight = log.style.minHeight = '40px'")
         self.tab.look("light", 390)
         wait_until("the log is at its end", 30, lambda: self._with_log("log.scrollHeight - log.scrollTop - log.clientHeight < 2"))
-        self.tab.look("light", 1280)
+        self.tab.look("light", 1366)
         self.page.get_by_label("Filter lines").fill("LISTEN")
         expect(lines).to_have_count(1)
         with self.page.expect_download() as download:
@@ -182,7 +182,7 @@ class Screens:
             self.tab.sees(wanted, ".card:has(.shell)")
 
         keys, mark = self.page.get_by_label("Terminal input"), f"sleep 9{os.getpid()}"
-        self.tab.look("light", 1280)
+        self.tab.look("light", 1366)
         self.tab.click("Shell")
         keys.press_sequentially("echo /")
         self.tab.sees(re.compile("[$#] echo /"), ".shell")      # so that é arrives alone, as a person types it
@@ -402,7 +402,7 @@ class Screens:
             self.cluster.put(f"mill-{key}", {"command": f"printf '%s\\n' {words}; sleep 1000", "x-stack": "mill", "x-stack-service": key})
         self.page.route(re.compile(r"/services\?source=mill"), with_sites)
         self.page.route(re.compile(r"/files/times\?"), with_times)
-        self.tab.click("Stacks", "link")
+        self.tab.click("Apps", "link")
         self._accessible()
         self.tab.click("mill", "link")
         expect(self.page.locator(".log span")).to_have_text(["one", "two", "three", "four"])

@@ -16,7 +16,7 @@ import { Badge, Card, PAGE_ROWS, Table, toneOf } from './basics.js';
 export const listed = (names = []) => names.join(', ') || '–';
 
 /** @type {Record<string, (stack: Stack) => unknown>} */
-const COLUMNS = {
+export const STACK_COLUMNS = {
   Stack: (one) => html`
     <a class="name" href=${stackLink(one.name, one.role)}>${one.name}</a>${one.role !== '*' && ` (${one.role})`}`,
   State: (one) => html`
@@ -29,12 +29,14 @@ const COLUMNS = {
 };
 
 /** @type {(stack: Stack) => unknown} */
-const note = (one) => one.trouble && html`<p class="reason warn">${glued(one.reason)}</p>`;
+export const stackNote = (one) => one.trouble && html`<p class="reason warn">${glued(one.reason)}</p>`;
+
+/** @type {(stack: Stack) => string} */
+export const stackKey = (one) => `${one.name} ${one.role}`;
 
 /** @type {(props: {stacks: Stack[], empty?: unknown}) => unknown} */
 export const StackTable = ({ stacks, empty }) => html`
-  <${Table} rows=${stacks} id=${(/** @type {Stack} */ one) => `${one.name} ${one.role}`} columns=${COLUMNS}
-    note=${note} empty=${empty} />`;
+  <${Table} rows=${stacks} id=${stackKey} columns=${STACK_COLUMNS} note=${stackNote} empty=${empty} />`;
 
 /** @param {{search?: string}} props */
 export function StackCard({ search }) {

@@ -13,14 +13,14 @@ const MACHINES = 10, OUTAGES = 100;
 const SELDOM = { every: 10000, live: false }; // The masters go through all copies for it.
 
 /** @param {number} ms */
-const length = (ms) => `about ${ms < 180000 ? `${Math.round(ms / 1000)} s` : duration(ms)}`;
+export const downtime = (ms) => `about ${ms < 180000 ? `${Math.round(ms / 1000)} s` : duration(ms)}`;
 
 /** @type {Record<string, (row: Outage) => unknown>} */
 const COLUMNS = {
   Affected: ({ service }) =>
     (service ? html`<a class="name" href=${serviceLink(service)}>${service}</a>` : 'The masters'),
   Downtime: ({ ms }) =>
-    html`<${Badge} word=${ms ? glued(length(ms)) : 'indefinitely'} tone=${ms ? 'warn' : 'bad'} />`,
+    html`<${Badge} word=${ms ? glued(downtime(ms)) : 'indefinitely'} tone=${ms ? 'warn' : 'bad'} />`,
 };
 /** @type {Record<string, (row: Loss & Outage) => unknown>} */
 const WITH_MACHINE = {

@@ -106,11 +106,13 @@ function Running({ batch }) {
 }
 
 /** @param {{batch: Whole, first: number}} props */
-function Lost({ batch: { attempts, lost = [] }, first }) {
+function Lost({ batch: { attempts, lost = [], no_requeue: runsOnce }, first }) {
   const rows = lost.slice(first, first + PAGE_ROWS);
   return html`
     <${Card} title=${count(attempts.lost, 'lost attempt')}>
-      <p class="dim">The outcome of these attempts is unknown, so their indices may have run twice.</p>
+      <p class="dim">
+        The outcome of these attempts is unknown${runsOnce ? '' : ', so their indices may have run twice'}.
+      </p>
       <${Table} rows=${rows} id=${idOf} columns=${COLUMNS} />
       <${Pager} shown=${rows.length} more=${Math.max(0, lost.length - first - PAGE_ROWS)} />
     <//>`;

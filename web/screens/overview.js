@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// The first screen: one sentence of health, then the masters, the services, the machines and what happens.
+// The first screen: one sentence of health, then the applications, masters, services, machines and recent events.
 import { useRead } from '../lib/api.js';
 import { count, duration, moment, number, percent, sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { link, machineLink } from '../lib/route.js';
 import { events, lostAt, status } from '../lib/stream.js';
 import { run } from '../parts/actions.js';
+import { ApplicationCard } from '../parts/applications.js';
 import { Badge, Bar, Card, Facts, Loaded } from '../parts/basics.js';
 import { Charts } from '../parts/charts.js';
 import { EventList } from '../parts/events.js';
@@ -42,12 +43,12 @@ function health({ status: cluster, hash }, overview, machines) {
   return ['good', active ? 'Everything is healthy.' : 'The masters are ready. Add a machine to run tasks.'];
 }
 
-function Health({ overview, machines }) {
-  const { data: masters, error } = useMasters(), cluster = masters?.status;
+function Health({ from: { data: masters, error }, overview, machines }) {
+  const cluster = masters?.status;
   if (error?.status) return html`<div class="health warn"><h1>Cluster health unknown</h1><p>${error.message}</p></div>`;
   if (!cluster) return html`<div class="health plain"><h1 class="loading">Loading cluster status…</h1></div>`;
   const [tone, text] = health(masters, overview, machines);
-  const { leader, tolerance, members } = cluster;
+  const { leader, tolerance } = cluster;
   const led = cluster.health !== 'no-quorum' && !lostAt.value;
   return html`
     <div class="health ${tone}">
@@ -60,15 +61,17 @@ function Health({ overview, machines }) {
           : html`<b>The cluster cannot tolerate a master failure.</b>`)}
       </p>
     </div>
-    <div class="masters">
-      ${members.map((member) => html`
-        <a class="card ${isDown(member) ? 'down' : member.state}" href=${link('masters')}>
-          <span class="row"><b>Master ${member.id}</b><${Badge} word=${member.state} /></span>
-          <span class="dim"><span class="wide">${member.http} · </span>${lag(member)}</span>
-        </a>`)}
-    </div>
     <${Alarms} of=${cluster} />`;
 }
+
+const MasterCards = ({ members }) => members && html`
+  <div class="masters">
+    ${members.map((member) => html`
+      <a class="card ${isDown(member) ? 'down' : member.state}" href=${link('masters')}>
+        <span class="row"><b>Master ${member.id}</b><${Badge} word=${member.state} /></span>
+        <span class="dim"><span class="wide">${member.http} · </span>${lag(member)}</span>
+      </a>`)}
+  </div>`;
 
 function Tile({ machine }) {
   const full = Math.max(...['cpus', 'mem'].map((kind) => percent(machine.allocated[kind], machine.total[kind])));
@@ -104,12 +107,15 @@ const Happenings = () => html`
   <//>`;
 
 export function Overview() {
+  const masters = useMasters();
   const overview = useRead('overview', { limit: SERVICES_MAX }, { every: 2000 });
   const machines = useRead('machines', { limit: MACHINES_MAX });
   const more = ({ data }, screen) =>
     data?.left_out > 0 && html`<a href=${link(screen)}>${number(data.left_out)} more</a>`;
   return html`
-    <${Health} overview=${overview.data} machines=${machines.data?.machines ?? []} />
+    <${Health} from=${masters} overview=${overview.data} machines=${machines.data?.machines ?? []} />
+    <${ApplicationCard} />
+    <${MasterCards} members=${!masters.error?.status && masters.data?.status?.members} />
     <${Card} title="Services" aside=${html`${more(overview, 'services')}<button onClick=${run}>Run a command</button>`}>
       <${Loaded} from=${overview}>${({ services }) => html`<${ServiceTable} services=${services} />`}<//>
     <//>

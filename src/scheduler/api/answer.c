@@ -191,6 +191,7 @@ struct question *call_question(const struct call *call, enum question_kind kind,
                              .order = args->machine_order.index,
                              .sort = args->kind.index,
                              .copies = args->copies || args->waiting,
+                             .details = args->details,
                              .offset = args->offset,
                              .limit = args->limit};
     (void)snprintf(ret->agent, sizeof ret->agent, "%s", *args->agent ? args->agent : args->machine);

@@ -96,6 +96,7 @@ struct question {
     char zone[STATE_DOMAIN_BYTES];       /* survival: this whole zone is lost; "": one machine at a time */
     unsigned sort;                       /* enum question_sort */
     bool copies;                         /* a list of services has their copies too; one of roles, who waits */
+    bool details;                        /* a list of stacks includes stack_details.h */
     bool without_machines;               /* troubles: only services and jobs */
     bool stale;                          /* the answer says that this master may have missed changes */
     uint64_t offset, limit;

@@ -115,8 +115,7 @@ static void prediction_inherit(DrillCheck *check, const DrillCheck *from) {
 static void sites_add(struct plan_builder *p, const struct service *service) {
     const struct site *site = routing_site(p->view->routing, service);
     struct proxy_urls urls = {0};
-    for (size_t i = 0; i < site->set.object_count; i++)
-        if (site_serves(site, &site->set.objects[i])) proxy_urls_add(&urls, &site->set.objects[i]);
+    site_urls_add(site, &urls);
     for (size_t i = 0; i < urls.count; i++) {
         const struct entrance *e = &p->entrances[!strncmp(urls.items[i], "https", strlen("https"))];
         DrillCheck *check = check_use(p, "site", urls.items[i], service);

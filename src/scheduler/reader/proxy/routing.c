@@ -97,6 +97,7 @@ bool routing_is_short(const struct state *state, const struct service *one) {
         size_t labels = v->parsed->n_labels + v->parsed->n_deploy_labels;
         if (v->parsed->n_networks)
             weight += 4 + v->parsed->n_aliases + (labels ? (v->spec.len + labels * labels) / 32 : 0);
+        if (v->policy.sticky) weight += labels * s->slot_count / 4;
     }
     return weight <= SHORT_WEIGHT;
 }
@@ -389,6 +390,11 @@ const struct site *routing_plan(struct routing *r, const char *name, const char 
 
 bool site_has_routes(const struct site *site) {
     return !site->guard_lost && proxy_set_cost(&site->set) < COSTS_ROUTES;
+}
+
+void site_urls_add(const struct site *site, struct proxy_urls *urls) {
+    for (size_t i = 0; i < site->set.object_count; i++)
+        if (site_serves(site, &site->set.objects[i])) proxy_urls_add(urls, &site->set.objects[i]);
 }
 
 const char *site_entry_points(const struct site *site, const struct proxy_object *router) {

@@ -10,6 +10,7 @@
 #include "scheduler/reader/proxy/host_owners.h"
 #include "scheduler/state/services/route_owners.h"
 #include "services/proxy/label_set.h"
+#include "services/proxy/urls.h"
 
 struct site { /* the labels of one service */
     struct proxy_user user;
@@ -46,6 +47,8 @@ bool routing_has_lost(struct routing *r, const struct site *site, const char *ho
 /* False: a fault costs it all its routers. */
 bool site_has_routes(const struct site *site);
 bool site_serves(const struct site *site, const struct proxy_object *object);
+/* Adds the URLs of the routers that are served. */
+void site_urls_add(const struct site *site, struct proxy_urls *urls);
 /* Returns the entry points that remain to a router after other stacks have taken some, or NULL if it has all. */
 const char *site_entry_points(const struct site *site, const struct proxy_object *router);
 /* Appends the name that Traefik gets for the object. */

@@ -78,8 +78,7 @@ static void urls_write(struct json_writer *w, const struct view *view, const str
     if (!view->routing || !spec_is_proxied(state_version(view->state, s->version)->parsed)) return;
     const struct site *site = routing_site(view->routing, s);
     struct proxy_urls urls = {0};
-    for (size_t i = 0; i < site->set.object_count; i++)
-        if (site_serves(site, &site->set.objects[i])) proxy_urls_add(&urls, &site->set.objects[i]);
+    site_urls_add(site, &urls);
     member_array(w, "urls");
     for (size_t i = 0; i < urls.count; i++)
         json_string(w, urls.items[i]);

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "scheduler/reader/services/diagnosis.h"
+#include "scheduler/reader/services/stack_details.h"
 
 #define REASON_BYTES 8192
 #define VOLUMES_MAX  100 /* that one row names */
@@ -65,7 +65,7 @@ static void volume_names_write(struct json_writer *w, const struct member *first
     json_end_array(w);
 }
 
-static void row_write(struct json_writer *w, const struct member *first, const struct member *end) {
+static void summary_write(struct json_writer *w, const struct member *first, const struct member *end) {
     const struct diagnosis *worst = &first->d;
     uint64_t count = 0, ready = 0, unconfirmed = 0;
     struct buf reason;
@@ -79,7 +79,6 @@ static void row_write(struct json_writer *w, const struct member *first, const s
     if (worst->reason.len)
         (void)buf_printf(&reason, "%s: %.*s", worst->service->name, (int)worst->reason.len,
                          (const char *)worst->reason.data);
-    json_begin_object(w);
     member_string(w, "name", stack_of(first));
     member_string(w, "role", first->role);
     member_u64(w, "services", (uint64_t)(end - first));
@@ -96,8 +95,15 @@ static void row_write(struct json_writer *w, const struct member *first, const s
         for (size_t i = 0; i < m->version->parsed->n_public_ports; i++)
             json_string(w, m->version->parsed->public_ports[i]);
     json_end_array(w);
-    json_end_object(w);
     buf_done(&reason);
+}
+
+static void details_write(struct json_writer *w, const struct view *view, const struct service_outages *outages,
+                          const struct member *first, const struct member *end) {
+    struct stack_details details = {0};
+    for (const struct member *m = first; m < end; m++)
+        stack_details_add(&details, view, outages, &m->d);
+    stack_details_write(w, &details);
 }
 
 void stacks_write(struct json_writer *w, const struct question *q, const struct view *view) {
@@ -105,6 +111,7 @@ void stacks_write(struct json_writer *w, const struct question *q, const struct 
     struct page page = question_page(q);
     int64_t budget = DIAGNOSIS_BUDGET;
     struct question any = *q;
+    struct service_outages outages;
     if (!all) {
         view_fail(w);
         return;
@@ -119,11 +126,17 @@ void stacks_write(struct json_writer *w, const struct question *q, const struct 
     for (struct member *m = all; m < end; m++)
         m->stack_troubled = m->d.health.trouble || (m > all && m[-1].stack_troubled && stack_order(m - 1, m) == 0);
     qsort(all, (size_t)(end - all), sizeof *all, member_order);
+    if (q->details && !service_outages_init(&outages, view)) view_fail(w);
     member_array(w, "stacks");
     for (const struct member *first = all, *next; first < end; first = next) {
         next = stack_end(first, end);
-        if (page_takes(&page)) row_write(w, first, next);
+        if (!page_takes(&page)) continue;
+        json_begin_object(w);
+        summary_write(w, first, next);
+        if (q->details) details_write(w, view, &outages, first, next);
+        json_end_object(w);
     }
+    if (q->details) service_outages_done(&outages);
     json_end_array(w);
     member_u64(w, "left_out", page.left_out);
     while (end > all)
