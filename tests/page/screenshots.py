@@ -2,8 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """screenshots.py [--no-axe]: pictures of every screen in build/screenshots, each checked by axe-core.
 
-The cluster is empty, busy and then in trouble. Each screen is taken in both themes, at 1,280 and 390 pixels.
-The files readme-*.png are those of docs/images."""
+The cluster is empty, busy and then in trouble. Each screen is taken in both themes, at 1,366 and 390 pixels."""
 import os
 import pathlib
 import random
@@ -65,14 +64,6 @@ def details(cluster: Shop, name: str) -> dict:
             "task": f"task?id={copy['task']}", "machine": f"machine?id={copy['agent']}"}
 
 
-def for_readme(tab, name: str, screen: str, theme: str) -> None:
-    tab.look(theme, 1280)
-    tab.go(screen)
-    tab.page.mouse.move(0, 0)
-    tab.page.wait_for_timeout(2500)
-    tab.page.screenshot(path=OUT / f"readme-{name}.png")
-
-
 def busy(cluster: Shop, tab) -> list:
     cluster.start_agents()
     with Framework(cluster.leading().host, "analytics") as framework:
@@ -92,7 +83,6 @@ def busy(cluster: Shop, tab) -> list:
         cluster.service("shop", ready=4, phase="steady")
         flaws = tour(tab, "busy", {**LISTS, **details(cluster, "shop"), "stack": "stack?id=blog", "job": "service?id=backup", "batch": "batch?id=1",
                                    "comparison": f"history?from={before}&to={before + 1}"})
-    for_readme(tab, "service", "service?id=shop", "dark")
     tab.go("services")
     for name, button in (("run", "Run a command"), ("update", "Update shop"), ("find", "Find")):
         tab.click(button)
@@ -112,7 +102,6 @@ def teams(cluster: Shop, tab) -> list:
     for name, (role, copies, cpus, memory) in work.items():
         cluster.put(name, spec("sleep 3000", copies, cpus, memory, **{"x-role": role}))
         cluster.service(name, ready=copies)
-    for_readme(tab, "roles", "roles", "light")
     cluster.put("more", spec("sleep 3000", cpus=2, **{"x-role": "analytics"}))
     flaws = tour(tab, "teams", {"roles": "roles"})
     for name in [*work, "more"]:
@@ -138,12 +127,10 @@ def maintenance(cluster: Shop, tab) -> list:
 
 def trouble(cluster: Shop, tab) -> list:
     cluster.add_trouble()
-    for_readme(tab, "overview", "overview", "light")
     cluster.crash(cluster.leading())
     cluster.change("PUT", "config", {"agent_timeout_ms": 5000})
     cluster.crash(cluster.agents[-1])
     tab.sees("unreachable", "h1")
-    for_readme(tab, "masters", "masters", "light")
     flaws = tour(tab, "trouble", LISTS)
     # The masters keep only a copy's latest tasks, so the task is chosen when the restarts have become rare.
     flaws += tour(tab, "trouble", {**details(cluster, "mailer"), "service-placement": "service?id=trainer&tab=placement"})

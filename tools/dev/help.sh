@@ -15,6 +15,7 @@ Everyday commands:
   ./dev format                format the C sources with clang-format
   ./dev lint [--all]          run the format check, static analyzers, linters and project checks
   ./dev docs                  regenerate the settings, metrics and OpenAPI references in docs/reference
+  ./dev screenshots           regenerate the README's images in docs/images (requires root)
   ./dev clean                 remove build/
 
 More tests:
@@ -93,6 +94,7 @@ Applications and compatibility:
                                 shop [PART...]    run examples/shop on three hosts with faults (see --help)
                                 shop_data         undo a migration and a removal of examples/shop
                                 site_recovery     lose three hosts, and restore them from s3 or sftp
+                                tutorial          type docs/TUTORIAL.md on three empty hosts
                                 failover          cut power to a site behind a floating IP address (see --help)
                                 tenant_nginx      run nginx as a user who is restricted to images
                                 wagtail_site      build Wagtail, serve it over HTTPS and deploy an update

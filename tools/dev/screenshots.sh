@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+# ./dev screenshots: regenerates the README's images in docs/images from a running cluster.
+set -euo pipefail
+source "$CONCLAVE_TOP/tools/dev/lib.sh"
+[ $# -eq 0 ] || usage_error "screenshots takes no arguments"
+bash tools/dev/deps.sh build integration browser
+bash tests/page/install.sh
+if [ -z "${CONCLAVE_BIN:-}" ]; then
+    build_preset dev
+    export CONCLAVE_BIN=$CONCLAVE_TOP/build/dev/conclave
+fi
+PYTHONPATH=$CONCLAVE_TOP/tests/lib exec bash tools/dev/fixed_path.sh python3 -B tests/page/readme_images.py docs/images
