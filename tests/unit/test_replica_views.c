@@ -371,7 +371,7 @@ static void machines_without_drbd_are_told_what_to_install(void **unused) {
     assert_has(why(), "too old to replicate a volume");
     all_have(RECENT);
     assert_has(notes_of(REPLICATED), "the service cannot start: install drbd-utils, e2fsprogs");
-    assert_has(why(), "need drbd-utils, e2fsprogs and the drbd kernel module (Ubuntu: linux-modules-extra) to "
+    assert_has(why(), "need drbd-utils, e2fsprogs and the drbd kernel module (see REPLICATED-VOLUMES.md) to "
                       "replicate a volume\n!too old");
     capabilities_set(1, CAPABLE);
     assert_has(notes_of(REPLICATED), "will have no secondary: install drbd-utils");

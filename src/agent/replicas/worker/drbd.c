@@ -36,7 +36,7 @@ static const char *drbdsetup_path(void) {
 int modules_load(struct err *err) {
     if (access("/sys/module/loop", F_OK) != 0) (void)program_run(ARGV("modprobe", "loop"), 0, NULL);
     int rc = access(DRBD_STATUS_PATH, F_OK) == 0 ? 0 : program_run(ARGV("modprobe", "drbd"), 0, err);
-    if (rc) return err_wrap(err, "cannot load DRBD (on Ubuntu, install linux-modules-extra-$(uname -r))");
+    if (rc) return err_wrap(err, "cannot load DRBD (see Requirements in REPLICATED-VOLUMES.md)");
     const char *status = kernel_status();
     if (!status || drbd_status_is_known(status)) return 0;
     return err_set(err, ERR_INCOMPATIBLE,

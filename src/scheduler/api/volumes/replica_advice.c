@@ -10,7 +10,7 @@
 #include "scheduler/state/constraints.h"
 #include "services/spec/spec_replicas.h"
 
-#define INSTALL "install drbd-utils, e2fsprogs and the drbd kernel module (Ubuntu: linux-modules-extra)"
+#define INSTALL "install drbd-utils, e2fsprogs and the drbd kernel module (see REPLICATED-VOLUMES.md)"
 
 #define FIRST_RESYNC_EPOCH 5 /* filling, converted, secondary chosen, current, stale */
 

@@ -315,7 +315,7 @@ static enum home_wait misfit_say(const struct view *view, const struct slot *slo
         return HOME_WAIT_STUCK;
     case MISFIT_NO_DRBD:
         SAY("the machine cannot replicate volumes; install drbd-utils, e2fsprogs and a kernel with the drbd module "
-            "(Ubuntu: linux-modules-extra)");
+            "(see REPLICATED-VOLUMES.md)");
         return HOME_WAIT_STUCK;
     case MISFIT_VOLUME:
         return obstacle_say(state, volumes_obstacle(state, state_version(state, slot->version), home->agent), ret);
