@@ -96,7 +96,7 @@ class Tutorial:
         self.first.path("/root/compose.yaml").write_text(text)
         assert "DRBD" in self.first.sh(self.left[0][1], status=1)
         self.first.sh("sed -i /x-failover/d compose.yaml")
-        self._type("compose up")
+        assert f"at https://{SITE}/" in self._type("compose up")
         self.first.sh("conclave agent undrain host2")
         assert self.pebble.visit(FLOATING, SITE, "/")[1] == "Welcome"
         status = self._type("proxy status")
