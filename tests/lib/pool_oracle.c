@@ -230,6 +230,18 @@ static bool client_could(const struct pool *pool, const struct client *b, const 
     return could;
 }
 
+/* Under a quota, a batch may pause for another user of its priority who is starving. */
+static bool pauses_for_colleague(const struct pool *pool, const struct demand *d) {
+    const struct services_leaf *leaf = d->shape->leaf;
+    if (!leaf->of_batches || !leaf->node.account || !timer_is_set(&d->retry)) return false;
+    for (const struct shape *shape = NULL; (shape = shape_of_leaf(leaf, shape));)
+        for (const struct demand *other = NULL; (other = demand_of_shape(&shape->demands, other));)
+            if (other->batch.lane != d->batch.lane && other->batch.priority == d->batch.priority &&
+                pool->now_ms >= other->request.since_ms + POOL_STARVING_MS)
+                return true;
+    return false;
+}
+
 /* With `patient`, a demand that awaits the offer of a better machine passes this one over. */
 static bool services_could(const struct pool *pool, const struct services_leaf *leaf, const struct agent *agent,
                            const struct resources *free_now, bool patient) {
@@ -243,7 +255,7 @@ static bool services_could(const struct pool *pool, const struct services_leaf *
             const struct demand *d = QUEUE_ENTRY(q, struct demand, in_shape);
             if (!(d->waiting_since_ms && patient) && !resources_need_short(&shape->need, free_now) &&
                 d->callbacks->meets(d->ctx, agent) && d->callbacks->rank(d->ctx, agent) != RANK_NEVER &&
-                demand_allowed(pool, d))
+                demand_allowed(pool, d) && !pauses_for_colleague(pool, d))
                 return true;
         }
     }

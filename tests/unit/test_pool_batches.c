@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/rng.h"
 #include "batch_rig.h"
 #include "scheduler/pool/private.h"
 
@@ -257,11 +258,143 @@ static void thousands_of_waiting_batches_add_no_work(void **unused) {
     batch_rig_run(&b, SECOND);
     struct pool *pool = b.rig.pool;
     struct services_leaf *leaf = services_get(pool, state_batch(b.rig.w.state, 1)->framework);
-    assert_int_equal(leaf->order.ordered.count, 2001);
+    assert_int_equal(pending_batch_demands(&pool->demands), 2001);
     assert_int_equal(state_batch(b.rig.w.state, 2050)->succeeded, 1);
     pool->work = 0;
     assert_non_null(batch_order_next(pool, leaf, NULL, &(struct resources_size){{1500, 777000, 0}}));
     assert_int_equal(-pool->work, WORK_VISIT);
+}
+
+#define BY(user, command, cpus)                                                                                        \
+    "'spec':{'user':'" #user "','command':'" #command "','resources':'cpus:" #cpus ";mem:128'}"
+#define GANG_BY(user, command)                                                                                         \
+    "'gang':2,'spec':{'user':'" #user "','command':'" #command "','resources':'cpus:1;mem:128','port_names':['gang']}"
+
+static void users_share_resources_and_each_keeps_its_order(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 1, 14);
+    const struct batch *first = batch_rig_put(&b, "*", BY(ann, ever, 1) TIMES(3));
+    const struct batch *second = batch_rig_put(&b, "*", BY(ann, ever, 0.5) TIMES(2000));
+    const struct batch *third = batch_rig_put(&b, "*", BY(ann, ever, 1) TIMES(2000));
+    const struct batch *large = batch_rig_put(&b, "*", BY(bob, ever, 2) TIMES(2000));
+    const struct batch *urgent = batch_rig_put(&b, "*", BY(cid, ever, 1) TIMES(6) ",'priority':1");
+    batch_rig_run(&b, SECOND);
+    assert_int_equal(urgent->running, 6);
+    assert_int_equal(large->running, 2);
+    assert_int_equal(first->running, 3);
+    assert_int_equal(second->running, 2);
+    assert_int_equal(third->running, 0);
+}
+
+static void users_take_turns_on_a_single_slot(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 1, 1);
+    const struct batch *all[] = {batch_rig_put(&b, "*", BY(ann, 100, 1) TIMES(2000)),
+                                 batch_rig_put(&b, "*", BY(bob, 100, 1) TIMES(2000)),
+                                 batch_rig_put(&b, "*", BY(cid, 100, 1) TIMES(2000))};
+    batch_rig_run(&b, 5 * SECOND);
+    assert_true(all[2]->launches >= 5);
+    for (unsigned i = 0; i < 2; i++)
+        assert_in_range(all[i]->launches, all[2]->launches, all[2]->launches + 1);
+}
+
+static void a_new_leader_counts_the_tasks_that_already_run(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 1, 8);
+    b.rig.forgetful = true;
+    batch_rig_await(&b, batch_rig_put(&b, "*", BY(ann, ever, 1) TIMES(3)), SECOND);
+    const struct batch *more = batch_rig_put(&b, "*", BY(ann, ever, 1) TIMES(99));
+    const struct batch *other = batch_rig_put(&b, "*", BY(bob, ever, 1) TIMES(99));
+    batch_rig_run(&b, SECOND);
+    assert_int_equal(more->running, 1);
+    assert_int_equal(other->running, 4);
+}
+
+static void a_larger_task_of_a_colleague_starts_with_and_without_a_limit(void **unused) {
+    (void)unused;
+    for (int limited = 0; limited < 2; limited++) {
+        batch_rig_open(&b, 1, limited ? 16 : 6);
+        if (limited) batch_rig_quota(&b, "lab", NULL, "cpus:6");
+        const struct batch *many = batch_rig_put(&b, "lab", BY(ann, 1000, 1) TIMES(2000));
+        (void)batch_rig_put(&b, "lab", BY(cid, ever, 7)); /* It can never start, and must hold up nobody. */
+        batch_rig_run(&b, 3 * SECOND);
+        batch_rig_await(&b, batch_rig_put(&b, "lab", BY(bob, ever, 4)), POOL_STARVING_MS + 4 * SECOND);
+        batch_rig_run(&b, 3 * SECOND);
+        assert_int_equal(many->running, 2);
+        assert_int_equal(many->evictions, 0);
+        if (!limited) batch_rig_close(&b);
+    }
+}
+
+static void a_queue_of_gangs_does_not_keep_a_colleague_waiting(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 1, 2);
+    for (unsigned i = 0; i < 40; i++)
+        (void)batch_rig_put(&b, "*", GANG_BY(ann, 1000));
+    batch_rig_run(&b, SECOND);
+    batch_rig_await(&b, batch_rig_put(&b, "*", BY(bob, 100, 1)), 5 * SECOND);
+    batch_rig_await(&b, batch_rig_put(&b, "*", GANG_BY(bob, 100)), 7 * SECOND);
+}
+
+static void hundreds_of_waiting_users_add_no_work(void **unused) {
+    (void)unused;
+    char members[128];
+    batch_rig_open(&b, 1, 1);
+    for (unsigned i = 0; i < 300; i++) {
+        (void)snprintf(members, sizeof members, "'spec':{'user':'u%u','command':'ever','resources':'cpus:2;mem:9'}", i);
+        (void)batch_rig_put(&b, "*", members);
+    }
+    const struct batch *small = batch_rig_put(&b, "*", BY(ann, 50, 1) TIMES(99));
+    batch_rig_run(&b, SECOND);
+    assert_true(small->succeeded > 0);
+    struct pool *pool = b.rig.pool;
+    pool->work = 0;
+    assert_non_null(batch_order_next(pool, services_get(pool, small->framework), NULL,
+                                     &(struct resources_size){{1500, 777000, 0}}));
+    assert_int_equal(-pool->work, WORK_VISIT);
+}
+
+static void shortcuts_never_skip_an_entry_that_fits(void **unused) {
+    static struct fit_order order;
+    static struct fit_entry entries[60];
+    struct rng rng;
+    (void)unused;
+    batch_rig_open(&b, 1, 1);
+    rng_seed(&rng, 1);
+    for (unsigned round = 0; round < 20000; round++) {
+        struct fit_entry *entry = &entries[rng_below(&rng, 60)];
+        const struct resources_size size = {{(int64_t)rng_below(&rng, 20), (int64_t)rng_below(&rng, 20), 0}};
+        const struct resources_size room = {{(int64_t)rng_below(&rng, 8), (int64_t)rng_below(&rng, 8), 0}};
+        if (round % 4 == 0)
+            fit_order_remove(&order, entry);
+        else
+            fit_order_put(&order, entry, rng_below(&rng, 3), size);
+        const struct ranked *at = ranking_from(&order.entries, 0);
+        while (at && !resources_size_within(&fit_entry_of(at)->size, &room))
+            at = ranked_next(at);
+        assert_ptr_equal(fit_order_next(&order, NULL, &room, &(int64_t){0}), fit_entry_of(at));
+    }
+}
+
+static void a_task_that_cannot_be_requeued_is_evicted_last(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 1, 2);
+    const struct batch *plain = batch_rig_put(&b, "*", RUNS(ever, 1));
+    const struct batch *once = batch_rig_put(&b, "*", RUNS(ever, 1) ",'no_requeue':true");
+    batch_rig_run(&b, SECOND);
+    batch_rig_await(&b, batch_rig_put(&b, "*", RUNS(ever, 1) ",'priority':1"), 5 * SECOND);
+    assert_true(plain->evictions == 1 && once->running == 1);
+}
+
+static void a_task_that_cannot_be_requeued_is_not_backfilled(void **unused) {
+    (void)unused;
+    batch_rig_open(&b, 1, 4);
+    batch_rig_await(&b, batch_rig_put(&b, "*", RUNS(ever, 1) ",'time_limit_ms':100000"), SECOND);
+    (void)batch_rig_put(&b, "*", GANG(4, ever, 1));
+    batch_rig_run(&b, SECOND);
+    const struct batch *once = batch_rig_put(&b, "*", RUNS(ever, 1) ",'time_limit_ms':9000,'no_requeue':true");
+    batch_rig_await(&b, batch_rig_put(&b, "*", RUNS(ever, 1) ",'time_limit_ms':9000"), 3 * SECOND);
+    assert_int_equal(once->launches, 0);
 }
 
 int main(void) {
@@ -283,6 +416,15 @@ int main(void) {
         cmocka_unit_test_teardown(tasks_that_fail_by_their_own_fault_cost_no_machine, end),
         cmocka_unit_test_teardown(a_batch_that_fails_everywhere_is_not_slowed, end),
         cmocka_unit_test_teardown(thousands_of_waiting_batches_add_no_work, end),
+        cmocka_unit_test_teardown(users_share_resources_and_each_keeps_its_order, end),
+        cmocka_unit_test_teardown(users_take_turns_on_a_single_slot, end),
+        cmocka_unit_test_teardown(a_new_leader_counts_the_tasks_that_already_run, end),
+        cmocka_unit_test_teardown(a_larger_task_of_a_colleague_starts_with_and_without_a_limit, end),
+        cmocka_unit_test_teardown(a_queue_of_gangs_does_not_keep_a_colleague_waiting, end),
+        cmocka_unit_test_teardown(hundreds_of_waiting_users_add_no_work, end),
+        cmocka_unit_test_teardown(shortcuts_never_skip_an_entry_that_fits, end),
+        cmocka_unit_test_teardown(a_task_that_cannot_be_requeued_is_evicted_last, end),
+        cmocka_unit_test_teardown(a_task_that_cannot_be_requeued_is_not_backfilled, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -60,7 +60,7 @@ void backfill_review(struct pool *pool, struct machine *m) {
 static enum answer backfill_start(struct pool *pool, struct demand *d, struct machine *m) {
     uint64_t ends_ms = d->batch.time_limit_ms ? pool->now_ms + d->batch.time_limit_ms : UINT64_MAX;
     struct resources available = {0};
-    if (ends_ms > m->backfill.deadline_ms || &d->request == machine_reserver(&m->reservation) ||
+    if (d->batch.no_requeue || ends_ms > m->backfill.deadline_ms || &d->request == machine_reserver(&m->reservation) ||
         !quota_allows_request(pool, &d->request, d->headroom_mode))
         return ANSWER_NO;
     pool->work -= WORK_REFRESH;

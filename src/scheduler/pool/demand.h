@@ -3,8 +3,8 @@
  * when. Pure.
  *
  * A demand is a number of equal copies that wait for a machine. The demands of a role's services are one leaf of the
- * tree, and take turns in it. The batches of a role are another leaf. Their demands have a fixed order, and their tasks
- * are preemptible. */
+ * tree, and take turns in it. The batches of a role are another leaf. batch_order.h orders their demands, and their
+ * tasks are preemptible. */
 #ifndef CONCLAVE_SCHEDULER_POOL_DEMAND_H
 #define CONCLAVE_SCHEDULER_POOL_DEMAND_H
 
@@ -14,7 +14,9 @@
 #define RANK_NEVER UINT64_MAX
 #define RANK_MINOR 1 /* The lowest bit of a rank weighs less than an offer that would have to be rescinded. */
 
-struct demand; /* opaque */
+struct demand;     /* opaque */
+struct batch_lane; /* opaque */
+struct resources_size;
 
 struct demand_callbacks {
     /* Whether the agent meets the constraints. The answer is cached until the agent registers again. */
@@ -28,7 +30,9 @@ struct demand_callbacks {
 };
 
 struct batch_demand {
+    struct batch_lane *lane;
     int32_t priority;
+    bool no_requeue;        /* An eviction would fail the task, so it is never backfilled. */
     uint64_t time_limit_ms; /* 0 if there is none */
     /* The size of a gang, or 0. For gangs, the demand counts gangs, and `grant` is called once for each member, in a
      * row. Only the first of these calls may return false, and none may free the demand. */
@@ -42,13 +46,15 @@ struct demand_terms {
     uint64_t constraints; /* equal for equal constraints; 0 if there are none */
     uint32_t weight;      /* the cost of `meets`, as a multiple of a plain call; 0 counts as 1 */
     bool packed; /* If this is false, the need is only a guess, so the copy goes where the measured load is lowest. */
-    uint32_t preferred;        /* an agent, or 0. The copy has the first turn there, also if the machine is reserved. */
-    uint32_t hint;             /* an agent that every search considers, or 0 */
-    uint64_t slot;             /* On that agent it may use the reservation of this slot. */
-    bool pinned;               /* It goes to no other agent, and may use what is kept there for pinned slots. */
-    bool fails_over;           /* It may evict any preemptible task that no guarantee protects. */
-    bool grows;                /* It needs more than its predecessor on the preferred agent had. */
-    uint64_t service;          /* for pool_planned_tasks */
+    uint32_t preferred; /* an agent, or 0. The copy has the first turn there, also if the machine is reserved. */
+    uint32_t hint;      /* an agent that every search considers, or 0 */
+    uint64_t slot;      /* On that agent it may use the reservation of this slot. */
+    bool pinned;        /* It goes to no other agent, and may use what is kept there for pinned slots. */
+    bool fails_over;    /* It may evict any preemptible task that no guarantee protects. */
+    bool grows;         /* It needs more than its predecessor on the preferred agent had. */
+    uint64_t service;   /* for pool_planned_tasks */
+    /* Called before each search, unless it is NULL. Returns an agent that is chosen if it fits and has rank 0, or 0. */
+    uint32_t (*prepare)(void *ctx);
     struct batch_demand batch; /* if the framework is that of batches */
 };
 
@@ -57,7 +63,7 @@ struct demand *demand_new(struct pool *pool, const struct demand_terms *terms, c
                           void *ctx);
 void demand_free(struct demand *demand);
 void demand_count(struct demand *demand, uint32_t count);
-/* Of two demands of batches with the same priority, the one with the lower number comes first. */
+/* Of two demands in the same lane, the one with the lower number comes first. */
 void demand_order(struct demand *demand, uint64_t number);
 /* It has waited for so long before its count was set, perhaps under another leader. */
 void demand_waited(struct demand *demand, uint64_t ms);
@@ -86,6 +92,21 @@ uint32_t pool_batch_tasks(const struct pool *pool, uint64_t batch, uint32_t agen
 /* Returns for how many tasks of the service the agent has allocations, nominations or slot reservations. The
  * reservation of the slot `except`, and newer ones, do not count. */
 uint32_t pool_planned_tasks(const struct pool *pool, uint64_t service, uint32_t agent, uint64_t except);
+
+/* Subtracts what the agent has set aside for launches, slots and nominations. Unanswered offers do not count. */
+void pool_deduct_promised(const struct pool *pool, uint32_t agent, struct resources *from);
+/* Whether the role's limits and the guarantees of other roles allow new copies with these amounts. */
+bool pool_quota_allows(struct pool *pool, const char *role, const struct resources *amounts);
+/* Counts a check of constraints that a callback has made toward the work of the current cycle. */
+void pool_charge_judgement(struct pool *pool, uint32_t weight);
+
+/* ---- lanes ---- */
+
+/* A lane stands for one user of a role at one priority. It must outlive its demands. */
+struct batch_lane *batch_lane_new(struct pool *pool, int32_t priority);
+void batch_lane_free(struct batch_lane *lane);
+/* Adds running tasks of this size to the lane's share. A negative count removes them. */
+void batch_lane_charge(struct batch_lane *lane, const struct resources_size *each, int64_t tasks);
 
 /* ---- slot reservations ---- */
 

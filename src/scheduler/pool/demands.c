@@ -5,9 +5,11 @@
 
 #include "base/check.h"
 #include "scheduler/pool/private.h"
+#include "scheduler/state/holdings.h"
 
-#define RESCINDED_MAX  256  /* At most so many offers are rescinded to free quota for one copy. */
-#define RESCIND_VISITS 4096 /* At most so many allocations are visited to find those. */
+#define RESCINDED_MAX   256  /* At most so many offers are rescinded to free quota for one copy. */
+#define RESCIND_VISITS  4096 /* At most so many allocations are visited to find those. */
+#define QUOTA_SAVING_MS 200  /* A batch that leaves quota to another user checks again after this time. */
 
 /* ---- demands ---- */
 
@@ -26,9 +28,7 @@ static void search_set(struct demand *d, bool searches) {
         gang_scan_set(d->pool, d, searches);
         return;
     }
-    if (!searches) ranking_remove(&leaf->demands.searching_by_order, &d->in_searching_by_order);
-    if (searches && leaf->of_batches)
-        ranking_put(&leaf->demands.searching_by_order, &d->in_searching_by_order, batch_order_key(&d->order));
+    if (leaf->of_batches) batch_order_search_set(d, searches);
     queue_remove(&d->in_searching);
     if (searches) queue_push(&leaf->demands.searching, &d->in_searching);
     if (queue_empty(&leaf->demands.searching))
@@ -58,6 +58,7 @@ struct demand *demand_new(struct pool *pool, const struct demand_terms *terms, c
     *d = (struct demand){.pool = pool,
                          .shape = shape_use(pool, terms),
                          .callbacks = callbacks,
+                         .prepare = terms->prepare,
                          .ctx = ctx,
                          .preferred = terms->preferred ? machine_make(pool, terms->preferred) : NULL,
                          .hint = terms->hint,
@@ -110,12 +111,6 @@ void demand_count(struct demand *demand, uint32_t count) {
     search_set(demand, count > 0);
 }
 
-void demand_order(struct demand *demand, uint64_t number) {
-    if (batch_order_renumber(demand, number) && ranked_is_in(&demand->in_searching_by_order))
-        ranking_put(&demand->shape->leaf->demands.searching_by_order, &demand->in_searching_by_order,
-                    batch_order_key(&demand->order));
-}
-
 void demand_waited(struct demand *demand, uint64_t ms) {
     demand->request.since_ms = demand->pool->now_ms > ms ? demand->pool->now_ms - ms : 0;
 }
@@ -133,6 +128,18 @@ void demand_retry(struct demand *demand) {
 bool demand_unschedulable(const struct demand *demand) {
     return demand->request.count > request_nominated_tasks(&demand->request.nominations) &&
            queue_empty(&demand->in_searching) && !timer_is_set(&demand->retry);
+}
+
+bool pool_quota_allows(struct pool *pool, const char *role, const struct resources *amounts) {
+    const struct state *state = pool->view.state;
+    struct headroom headroom;
+    ledger_headroom(&pool->ledger, ledger_account(&pool->ledger, state, role_nearest(state, role)->number),
+                    HEADROOM_AFTER_OFFERS, &headroom);
+    return headroom_exceeded(&pool->ledger, &headroom, amounts) == 0;
+}
+
+void pool_charge_judgement(struct pool *pool, uint32_t weight) {
+    pool->work -= WORK_CONSTRAINTS * (int64_t)weight;
 }
 
 /* ---- placing ---- */
@@ -259,6 +266,11 @@ enum answer demand_place(struct pool *pool, struct demand *demand, struct machin
     bool beyond_quota = cleared == ANSWER_NO && leaf_has_reservations(pool, demand->request.leaf);
     if (cleared == ANSWER_NO && !beyond_quota) search_set(demand, false);
     if (cleared != ANSWER_YES && !beyond_quota) return cleared;
+    if (!beyond_quota && demand->shape->leaf->of_batches && batch_order_saves_quota(pool, demand, seed)) {
+        demand_retry_at(demand, pool->now_ms + QUOTA_SAVING_MS);
+        search_set(demand, false);
+        return ANSWER_NO;
+    }
     const struct packing_terms terms = {.seed = seed, .at_once = at_once, .beyond_quota = beyond_quota};
     if (!packing_choose(pool, demand, terms, &choice)) return ANSWER_LATER;
     if (beyond_quota) packing_restart(&demand->packing);
@@ -283,8 +295,7 @@ void demands_search(struct pool *pool) {
         }
         CHECK(lowest);
         struct demand *demand = lowest->of_batches
-                                    ? RANKED_ENTRY(ranking_from(&lowest->demands.searching_by_order, 0), struct demand,
-                                                   in_searching_by_order)
+                                    ? batch_order_searcher(pool, lowest)
                                     : QUEUE_ENTRY(lowest->demands.searching.next, struct demand, in_searching);
         if (demand_place(pool, demand, NULL, false) != ANSWER_LATER) continue;
         search_set(demand, true); /* A long search must not delay the other demands of its leaf. */

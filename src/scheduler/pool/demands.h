@@ -15,6 +15,7 @@ struct demand {
     struct pool *pool;
     struct shape *shape;
     const struct demand_callbacks *callbacks;
+    uint32_t (*prepare)(void *ctx);
     void *ctx;
     struct machine *preferred; /* or NULL */
     uint32_t hint;
@@ -33,7 +34,6 @@ struct demand {
     struct timer retry;
     uint64_t waiting_since_ms; /* for the answers to offers that are in its way; 0 if it waits for none */
     struct queue in_shape, in_searching, in_preferring;
-    struct ranked in_searching_by_order;
 };
 
 struct machine_demands {             /* private */
@@ -46,10 +46,9 @@ struct shape_demands {            /* private */
     struct queue in_leaf;
 };
 
-struct leaf_demands {                  /* private */
-    struct queue pending_shapes;       /* the one with the next turn first */
-    struct queue searching;            /* the demands that have to search the index */
-    struct ranking searching_by_order; /* the same, for a leaf of batches */
+struct leaf_demands {            /* private */
+    struct queue pending_shapes; /* the one with the next turn first */
+    struct queue searching;      /* the demands that have to search the index */
     struct queue in_searching_leaves;
 };
 

@@ -240,16 +240,17 @@ static void placements_consider(const struct scan *s, const struct machine *m, e
     resources_done(&available);
 }
 
-/* A demand of its role with a higher priority that waits for the machine would evict the gang at once. */
-static bool is_outranked(const struct scan *s, struct machine *m) {
+/* Returns the first demand of the gang's role, if that outranks the gang and waits for the machine. Otherwise NULL. */
+static const struct demand *rival_find(const struct scan *s, struct machine *m) {
     struct demand *first = batch_order_first(s->pool, s->gang->shape->leaf, m);
     struct resources available = {0};
-    if (!first || first->batch.priority <= s->gang->batch.priority) return false;
-    if (demand_rank(s->pool, first, m, &(uint64_t){0}) == ANSWER_NO) return false;
+    if (!first || !batch_order_outranks(first, s->gang)) return NULL;
+    if (demand_rank(s->pool, first, m, &(uint64_t){0}) == ANSWER_NO) return NULL;
     (void)available_eventually(s, m, &available);
     bool fits = !resources_need_short(first->request.need, &available);
     resources_done(&available);
-    return fits && limits_allow(s->pool, s->gang, HEADROOM_AFTER_PREEMPTIBLE, &first->request.need->amounts);
+    return fits && limits_allow(s->pool, s->gang, HEADROOM_AFTER_PREEMPTIBLE, &first->request.need->amounts) ? first
+                                                                                                             : NULL;
 }
 
 /* Whether placements that are not free are still worth a visit to each task of the machine. */
@@ -275,7 +276,11 @@ static bool machine_scan(const struct scan *s, struct machine *m) {
     bool scores = is_worth_scoring(s, m);
     if (!scores && !resources_size_within(size, &m->obtainable)) return true;
     enum answer ranked_ok = demand_rank(s->pool, s->gang, m, &rank);
-    if (ranked_ok != ANSWER_YES || is_outranked(s, m)) return ranked_ok != ANSWER_LATER;
+    if (ranked_ok != ANSWER_YES) return ranked_ok != ANSWER_LATER;
+    /* A higher priority would evict the gang at once. A user with a lower share only keeps it from taking a turn. */
+    const struct demand *rival = rival_find(s, m);
+    if (rival && rival->batch.priority > s->gang->batch.priority) return true;
+    if (rival && s->pool->gangs.accumulating != s->gang) scores = false;
     s->pool->work -= WORK_REFRESH;
     s->pool->gangs.scored += scores;
     placements_consider(s, m, scores ? PLACEMENT_BUSY : PLACEMENT_FREE, rank);

@@ -33,6 +33,7 @@
  *      demands, shapes       copies that wait for a machine, and what equal ones share
  *      packing               which machine a copy gets
  *      batch_order           the order among the batches of one role
+ *      fit_order             an ordered set that skips entries that are too large
  * 4. The three kinds of reservation
  *      role_reservations     resources for a role, as in Mesos; role_machines offers those machines first
  *      slot_reservations     the resources of a copy, until its successor starts

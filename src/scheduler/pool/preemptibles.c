@@ -127,9 +127,10 @@ void preemptibles_suppose(struct pool *pool, uint32_t role, bool terminating) {
 
 /* ---- lists ---- */
 
-/* Members of gangs come late, because each takes all others with it. */
+/* Members of gangs come late, because each takes all others with it. Tasks that cannot run again come last. */
 bool preemptible_goes_before(const struct preemptible *a, const struct preemptible *b) {
     if (a->priority != b->priority) return a->priority < b->priority;
+    if (a->no_requeue != b->no_requeue) return b->no_requeue;
     return a->in_gang != b->in_gang ? b->in_gang : a->task > b->task;
 }
 
@@ -142,7 +143,8 @@ static void preemptible_add(struct pool *pool, struct machine *m, const struct t
         made.batch = batch->number;
         made.priority = batch->parsed->priority;
         made.in_gang = batch->parsed->gang > 0;
-        made.backfilled = backfill_has_started(&m->backfill) && !made.in_gang;
+        made.no_requeue = batch->parsed->no_requeue;
+        made.backfilled = backfill_has_started(&m->backfill) && !made.in_gang && !made.no_requeue;
         if (batch->parsed->time_limit_ms) made.ends_ms = pool->now_ms + batch->parsed->time_limit_ms;
     }
     preemptible_account(pool, &made, 1);

@@ -18,6 +18,7 @@ struct preemptible {
     uint32_t role;
     int32_t priority;
     bool in_gang;
+    bool no_requeue;
     bool terminating; /* Its kill is wanted, or will be. */
     bool backfilled;  /* It runs on resources that accumulate for somebody else (backfill.h). */
     bool chosen;      /* It is a victim in the plan that is being tried (victims.h). */

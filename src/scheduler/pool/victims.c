@@ -236,7 +236,7 @@ static void cost_sum(const struct machine *m, struct plan *plan) {
     for (uint32_t i = 0; i < preemptible_count(&m->preemptibles); i++) {
         const struct preemptible *b = preemptible_at(&m->preemptibles, i);
         if (!b->chosen) continue;
-        uint64_t cost = 2 * (uint64_t)((int64_t)b->priority + BATCH_PRIORITY_MAX + 1) + b->in_gang;
+        uint64_t cost = 2 * (uint64_t)((int64_t)b->priority + BATCH_PRIORITY_MAX + 1) + (b->in_gang || b->no_requeue);
         if (is_own(plan, b)) cost += COST_OWN_ROLE;
         if (cost > plan->cost) plan->cost = cost;
         if (b->task < plan->oldest) plan->oldest = b->task;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Batches with the same role, priority, need, constraints and time limit are one kind, and one demand in the pool. Each
- * grant goes to the oldest of them. So 10,000 steps of a workflow cost the pool no more than one array.
+ * Batches with the same role, user, priority, need, constraints and time limit are one kind, and one pool demand.
+ * Each grant goes to the oldest of them. So 10,000 steps of a workflow cost the pool no more than one array.
  *
  * A batch is a kind by itself if it judges machines by its own tasks: by their number there, or by their failures. */
 #include <stdlib.h>
@@ -15,9 +15,9 @@
 #define READY_COUNTED 256 /* places, where each has to be looked up in another batch */
 #define RANK_REDUCED  4
 
-struct kind_key { /* without padding */
-    uint64_t framework, constraints, traits, time_limit_ms, gang;
-    int64_t priority;
+struct kind_key {  /* without padding */
+    uint64_t user; /* also determines the role and the priority */
+    uint64_t constraints, traits, time_limit_ms, gang, no_requeue;
     uint64_t own; /* the batch, if it shares with none */
     struct resources_size size;
 };
@@ -119,7 +119,8 @@ static bool is_like(const void *need, const void *key, uint64_t value) {
     return memcmp(&kind->key, key, sizeof kind->key) == 0 && resources_need_equal(&kind->need, need);
 }
 
-static struct kind *kind_new(struct batch_queue *q, const struct kind_key *key, const struct batch *batch) {
+static struct kind *kind_new(struct batch_queue *q, const struct kind_key *key, const struct batch *batch,
+                             struct batch_lane *lane) {
     static const struct demand_callbacks callbacks = {kind_meets, kind_rank, kind_grant};
     const struct demand_terms terms = {.framework = batch->framework,
                                        .need = &batch->policy.need,
@@ -127,7 +128,9 @@ static struct kind *kind_new(struct batch_queue *q, const struct kind_key *key, 
                                        .weight = judgement_weight(batch->parsed->spec),
                                        .packed = placement_states_size(&batch->policy),
                                        .service = BATCH_TAG(key->own),
-                                       .batch = {.priority = batch->parsed->priority,
+                                       .batch = {.lane = lane,
+                                                 .no_requeue = batch->parsed->no_requeue,
+                                                 .priority = batch->parsed->priority,
                                                  .time_limit_ms = key->time_limit_ms,
                                                  .gang = batch->parsed->gang,
                                                  .per_machine = batch->policy.max_per_machine}};
@@ -140,16 +143,16 @@ static struct kind *kind_new(struct batch_queue *q, const struct kind_key *key, 
 }
 
 static void kind_join(struct batch_queue *q, struct entry *e, const struct batch *batch) {
-    const struct kind_key key = {.framework = batch->framework,
+    const struct kind_key key = {.user = e->user->id,
                                  .constraints = placement_constraints_hash(batch->parsed->spec),
                                  .traits = placement_batch_traits(batch),
                                  .time_limit_ms = batch->parsed->time_limit_ms,
                                  .gang = batch->parsed->gang,
-                                 .priority = batch->parsed->priority,
+                                 .no_requeue = batch->parsed->no_requeue,
                                  .own = batch->policy.max_per_machine || entry_has_suspects(e) ? e->number : 0,
                                  .size = resources_size(&batch->policy.need.amounts)};
     e->kind = kind_at(map_get(&q->kinds, hash64_of(&key, sizeof key), is_like, &batch->policy.need, &key));
-    if (!e->kind) e->kind = kind_new(q, &key, batch);
+    if (!e->kind) e->kind = kind_new(q, &key, batch, e->user->lane);
     e->kind->members++;
 }
 

@@ -84,6 +84,7 @@ bool launch_add(struct batch_queue *q, struct entry *e, struct demand *demand, c
     *added = start;
     e->cursor = start.place + 1;
     (void)bits_add(&e->granted, e->cursor);
+    queue_user_charge(e, e->charged + 1);
     return true;
 }
 

@@ -10,9 +10,23 @@
 #include "scheduler/queue/queue.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/command.h"
+#include "wire/resources_use.h"
 
 /* What the pool knows a batch by, where it asks for the number of a service. */
 #define BATCH_TAG(number) (UINT64_C(1) << 63 | (number))
+
+struct user_key { /* without padding */
+    uint32_t framework;
+    int32_t priority;
+    char name[BATCH_TEXT_MAX]; /* padded with zeros */
+};
+
+struct queue_user { /* One user of a role, at one priority. */
+    struct user_key key;
+    uint64_t id; /* the number of the batch that joined first */
+    struct batch_lane *lane;
+    uint32_t members;
+};
 
 struct entry { /* A batch that has not ended, or for which something is due. */
     uint64_t number;
@@ -30,6 +44,9 @@ struct entry { /* A batch that has not ended, or for which something is due. */
     struct bits followers;           /* batches that wait for single indices of it */
     uint32_t succeeded;              /* when those were last marked as due */
     struct batch_suspects *suspects; /* NULL until one of its tasks has ended */
+    struct queue_user *user;         /* NULL before its first visit */
+    struct resources_size task_size;
+    uint32_t charged; /* the tasks for which its user is charged */
 };
 
 struct start {
@@ -59,7 +76,7 @@ struct batch_queue {
     struct bits due;           /* batches that have to be visited */
     uint64_t due_at;
     struct ranking reminders;
-    struct map kinds;
+    struct map kinds, users;
 
     struct ranking proposals;
     struct queue gathered; /* struct proposal.in_gathered: not proposed yet */
@@ -83,6 +100,13 @@ uint32_t entry_wants(const struct batch_queue *q, const struct entry *e, const s
 void kind_follow(struct batch_queue *q, struct entry *e, const struct batch *batch, uint32_t wanted);
 void kind_leave(struct batch_queue *q, struct entry *e);
 void kind_retry(const struct entry *e);
+
+/* users.c */
+/* Charges the batch's user for its running and granted tasks. */
+void queue_user_follow(struct batch_queue *q, struct entry *e, const struct batch *batch);
+void queue_user_charge(struct entry *e, uint32_t tasks);
+/* The entry must have left its kind. */
+void queue_user_leave(struct batch_queue *q, struct entry *e);
 
 /* launches.c */
 struct proposal *proposal_new(struct batch_queue *q, struct proposal like);

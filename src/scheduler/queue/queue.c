@@ -28,6 +28,7 @@ static struct entry *entry_make(struct batch_queue *q, uint64_t number) {
 
 static void entry_drop(struct batch_queue *q, struct entry *e) {
     kind_leave(q, e);
+    queue_user_leave(q, e);
     batch_suspects_detach(q, e);
     ranking_remove(&q->reminders, &e->reminder);
     bits_clear(&e->granted);
@@ -66,6 +67,7 @@ void batch_queue_free(struct batch_queue *q) {
     slab_done(&q->entries);
     slab_done(&q->suspects);
     map_done(&q->kinds);
+    map_done(&q->users);
     free(q);
 }
 
@@ -167,6 +169,7 @@ static void visit(struct batch_queue *q, uint64_t number) {
         return;
     }
     e = entry_make(q, number);
+    queue_user_follow(q, e, batch);
     if (sweeps) sweep_propose(q, e);
     indices_follow(q, e, batch);
     uint64_t returns = batch->failures + batch->evictions + batch->losses + batch->revision;

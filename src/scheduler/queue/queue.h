@@ -4,6 +4,7 @@
  *
  *   queue.c     follows the state, and visits each batch that has changed
  *   kinds.c     batches that the pool cannot tell apart share one demand
+ *   users.c     counts the tasks of each user, for fair sharing within a role
  *   launches.c  gathers grants into BatchLaunch commands
  *   suspects.c  follows the tasks of each batch for the rule of planner/suspicion.h */
 #ifndef CONCLAVE_SCHEDULER_QUEUE_QUEUE_H

@@ -132,6 +132,8 @@ static const struct batch *batch_ahead(const struct state *state, const struct b
     for (const struct batch *o = NULL; (o = state_batch_next(state, o ? o->number : 0)); --*budget) {
         int32_t own = o->parsed->priority, best = first->parsed->priority;
         bool before = own > best || (own == best && o->number < first->number);
+        /* At equal priority, age orders only the batches of one user. */
+        if (before && own == b->parsed->priority) before = !strcmp(batch_user(o), batch_user(b));
         if (o->framework == b->framework && before && o->running && batch_startable(state, o)) first = o;
     }
     return first == b ? NULL : first;

@@ -34,6 +34,11 @@ const char *batch_role(const struct state *state, const struct batch *batch) {
     return framework_get(state, batch->framework)->roles[0];
 }
 
+const char *batch_user(const struct batch *batch) {
+    const char *account = batch->parsed->spec->user;
+    return *batch->owner || !account ? batch->owner : account;
+}
+
 enum batch_phase batch_phase(const struct batch *batch) {
     if (batch->succeeded == batch->count) return BATCH_SUCCEEDED;
     if (batch->cancelled) return batch->running ? BATCH_CANCELLING : BATCH_CANCELLED;
@@ -51,10 +56,17 @@ const char *batch_phase_name(enum batch_phase phase) {
 }
 
 const char *batch_cause_text(uint32_t cause, char ret[BATCH_CAUSE_BYTES]) {
-    static const char *const texts[BATCH_CAUSES - CAUSE_MEMORY] = {
-        RELEASED_CAUSE_OUT_OF_MEMORY, "out of disk",       RELEASED_CAUSE_TIME_LIMIT,           "could not start",
-        RELEASED_CAUSE_KILLED,        RELEASED_CAUSE_LOST, "another member of the gang failed", "unknown cause",
-        RELEASED_CAUSE_CANCELLED};
+    static const char *const texts[BATCH_CAUSES - CAUSE_MEMORY] = {RELEASED_CAUSE_OUT_OF_MEMORY,
+                                                                   "out of disk",
+                                                                   RELEASED_CAUSE_TIME_LIMIT,
+                                                                   "could not start",
+                                                                   RELEASED_CAUSE_KILLED,
+                                                                   RELEASED_CAUSE_LOST,
+                                                                   "another member of the gang failed",
+                                                                   "unknown cause",
+                                                                   RELEASED_CAUSE_CANCELLED,
+                                                                   "machine failed or was drained",
+                                                                   "preempted"};
     if (cause == CAUSE_NONE || cause >= CAUSE_MEMORY)
         (void)snprintf(ret, BATCH_CAUSE_BYTES, "%s", cause && cause < BATCH_CAUSES ? texts[cause - CAUSE_MEMORY] : "");
     else

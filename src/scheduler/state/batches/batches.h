@@ -11,6 +11,7 @@
  *      `-----------------' evicted, lost, unreachable, cancelled, or failed with retries left
  *
  * From level 3 on, a place can be cancelled by itself. It has then failed, whether it was running or waiting.
+ * From level 5 on, a batch can have no_requeue. A place then fails when its attempt is evicted, lost or unreachable.
  *
  * An attempt is an ordinary task with the id batch-NUMBER.INDEX.ATTEMPT. It belongs to an inner framework that its role
  * has for batches alone. Apply acknowledges its updates, and its TaskInfo is made when it is sent. */
@@ -65,6 +66,8 @@ enum batch_cause {
     CAUSE_GANG,        /* another member has failed */
     CAUSE_UNKNOWN,     /* its agent did not say */
     CAUSE_CANCELLED,   /* by itself, and not with its batch */
+    CAUSE_NODE_FAILED, /* with no_requeue: it was lost, or evicted by a drain */
+    CAUSE_PREEMPTED,   /* with no_requeue: it was evicted for other work */
     BATCH_CAUSES
 };
 
@@ -187,6 +190,8 @@ const struct batch_note *batch_note_after(const struct state *state, const struc
                                           const struct batch_note *note);
 
 const char *batch_role(const struct state *state, const struct batch *batch);
+/* Returns the user whose fair share the batch uses: its owner or, without access control, the account of its tasks. */
+const char *batch_user(const struct batch *batch);
 enum batch_phase batch_phase(const struct batch *batch);
 const char *batch_phase_name(enum batch_phase phase); /* "running" */
 static inline bool batch_has_ended(const struct batch *batch) {

@@ -39,10 +39,11 @@ static inline bool batch_task_away(const struct state *state, const struct task 
 }
 
 /* Whether a running attempt would be batch_task_away if its machine became unreachable, and not lost. A gang cannot
- * wait for one member. */
+ * wait for one member, and with no_requeue the place must not wait for another attempt. */
 static inline bool batch_attempt_may_return(const struct state *state, const struct task *task) {
     const struct batch_attempt of = batch_attempt_of(state, task);
-    return state_knows_silence(state) && !of.batch->parsed->gang && of.attempt < BATCH_ATTEMPTS_MAX;
+    return state_knows_silence(state) && !of.batch->parsed->gang && !of.batch->parsed->no_requeue &&
+           of.attempt < BATCH_ATTEMPTS_MAX;
 }
 
 /* ---- change.c ---- */

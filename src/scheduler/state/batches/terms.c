@@ -59,6 +59,9 @@ static int numbers_check(const Conclave__Batches__Terms *terms, struct err *err)
                        "A batch's grace period must not exceed 5 minutes, because it delays other tasks");
     if (terms->retries > BATCH_RETRIES_MAX)
         return err_set(err, ERR_INVALID, "A task can have at most %d retries", BATCH_RETRIES_MAX);
+    if (terms->retries && terms->no_requeue)
+        return err_set(err, ERR_INVALID,
+                       "A batch that is never requeued cannot have retries: specify only one of the two");
     if (terms->priority > BATCH_PRIORITY_MAX || terms->priority < -BATCH_PRIORITY_MAX)
         return err_set(err, ERR_INVALID, "The priority must be between -%d and %d", BATCH_PRIORITY_MAX,
                        BATCH_PRIORITY_MAX);
