@@ -37,7 +37,8 @@ enum {
     LAUNCH_DENIED_SOCKETS = 694 << 3,
     LAUNCH_ROUTED_PORT = 770 << 3,
     LAUNCH_REPORTS_UNOPENED = 830 << 3,
-    LAUNCH_EXPOSED_PORT = 831 << 3
+    LAUNCH_EXPOSED_PORT = 831 << 3,
+    LAUNCH_CPU_BINDING = 1240 << 3
 };
 
 #define CLUSTER_ID_BYTES 16
@@ -106,7 +107,7 @@ static size_t launch_bound(const Conclave__Link__Launch *l, size_t resources_len
         bound += CANONICAL_FIELD_MAX + message_size(l->volumes[i]);
     for (size_t i = 0; i < l->n_storage; i++)
         bound += CANONICAL_FIELD_MAX + message_size(l->storage[i]);
-    bound += (l->n_routed_ports + l->n_exposed_ports + 1) * CANONICAL_FIELD_MAX;
+    bound += (l->n_routed_ports + l->n_exposed_ports + 2) * CANONICAL_FIELD_MAX;
     return bound + (l->has_framework_info ? l->framework_info.len : 0);
 }
 
@@ -144,6 +145,7 @@ int order_launch_encode(const Conclave__Link__Launch *launch, const struct resou
         p = canonical_put_number(p, LAUNCH_REPORTS_UNOPENED, launch->reports_unopened != 0);
     for (size_t i = 0; i < launch->n_exposed_ports; i++)
         p = canonical_put_number(p, LAUNCH_EXPOSED_PORT, launch->exposed_ports[i]);
+    if (launch->has_cpu_binding) p = canonical_put_number(p, LAUNCH_CPU_BINDING, launch->cpu_binding != 0);
     CHECK((size_t)(p - begin) <= bound);
     ret->len += (size_t)(p - begin);
     return 0;

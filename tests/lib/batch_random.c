@@ -100,6 +100,7 @@ static struct made random_put(struct draw *draw, const struct state *state, cons
     terms.after = afters, terms.n_after = other && below(draw, 2);
     after.batch = other ? other->number : 0;
     after.condition = (Conclave__Batches__After__Condition)(1 + below(draw, 3));
+    terms.has_no_requeue = terms.no_requeue = state_config(state)->level >= 5 && !terms.retries && terms.max_running;
     uint8_t sealed[60] = {1};
     return MAKE(batch_put, .terms = &terms, .role = (char *)(below(draw, 4) ? "*" : "a/b"), .name = (char *)"work",
                 .has_environment = state_config(state)->level >= 3 && kind % 2, .environment = {sizeof sealed, sealed},

@@ -600,6 +600,53 @@ static void an_environment_goes_with_the_success_or_the_removal_of_its_batch(voi
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, finish)
 
+#define NO_REQUEUE ",'no_requeue':true"
+
+static void without_requeue_only_a_task_that_never_started_waits_again(void **unused) {
+    static const uint32_t causes[] = {CAUSE_NODE_FAILED, CAUSE_NODE_FAILED, CAUSE_PREEMPTED, MAKE_REQUEUE, CAUSE_NONE};
+    (void)unused;
+    assert_null(put(SPEC NO_REQUEUE ",'retries':1"));
+    const struct batch *b = put(ARRAY(5) NO_REQUEUE);
+    for (uint32_t place = 0; place < 5; place++)
+        assert_true(start(b, place));
+    end(b, 0, TASK_LOST, 0);
+    end(b, 1, TASK_GONE, 0);
+    evict(b, 2);
+    end(b, 2, TASK_KILLED, -15);
+    end(b, 3, TASK_FAILED, MAKE_REQUEUE);
+    end(b, 4, TASK_DROPPED, 0);
+    for (uint32_t place = 0; place < 5; place++) {
+        assert_int_equal(batch_cell(b, place).cause, causes[place]);
+        assert_int_equal(start(b, place), place == 4);
+    }
+}
+
+static void without_requeue_an_unreachable_task_fails_and_is_killed_on_return(void **unused) {
+    (void)unused;
+    const struct batch *b = put(SPEC NO_REQUEUE);
+    assert_true(start(b, 0));
+    assert_int_equal(DO(agent_unreachable, .agent = 1, .since = state_agent(w.state, 1)->since), OUTCOME_OK);
+    assert_int_equal(batch_cell(b, 0).cause, CAUSE_NODE_FAILED);
+    assert_false(launch(b, &(struct make_start){0, 2, 2, 0}, 1));
+    assert_int_equal(world_apply(&w, make_returned(1)), OUTCOME_OK);
+    assert_true(world_effects(&w, EFFECT_KILL) == 1 && batch_phase(b) == BATCH_FAILED);
+}
+
+static void without_requeue_an_interrupted_gang_fails(void **unused) {
+    static const uint32_t ends[] = {TASK_LOST, TASK_DROPPED, TASK_KILLED};
+    (void)unused;
+    for (size_t i = 0; i < 3; i++) {
+        const struct batch *b = put(GANG NO_REQUEUE);
+        assert_true(gang_start(b));
+        end(b, 0, TASK_FINISHED, 0);
+        if (ends[i] == TASK_KILLED) evict(b, 1);
+        end(b, 1, ends[i], -15);
+        end(b, 2, TASK_KILLED, -15);
+        assert_int_equal(batch_cell(b, 1).cause, ends[i] == TASK_KILLED ? CAUSE_PREEMPTED : CAUSE_NODE_FAILED);
+        assert_int_equal(batch_phase(b), BATCH_FAILED);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_million_tasks_that_wait_are_one_small_record),
@@ -631,6 +678,9 @@ int main(void) {
         TEST(a_gang_starts_whole_or_not_at_all),
         TEST(a_gang_ends_and_runs_again_as_one),
         cmocka_unit_test(a_replica_that_goes_on_from_snapshots_decides_the_same),
+        TEST(without_requeue_only_a_task_that_never_started_waits_again),
+        TEST(without_requeue_an_unreachable_task_fails_and_is_killed_on_return),
+        TEST(without_requeue_an_interrupted_gang_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

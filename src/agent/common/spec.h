@@ -20,6 +20,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "agent/common/cpu_mask.h"
 #include "base/buf.h"
 #include "base/err.h"
 
@@ -98,12 +99,15 @@ struct spec { /* strings are borrowed from the decoded buffer, or from the calle
     bool stop_scope_turned; /* SPEC_STOP_SCOPE: all processes of an image get the signal, or a plain command's first */
     int syscall_limits;     /* SPEC_SYSCALLS: bits of base/syscall_limits.h */
     int oom_adjustment;     /* not stored: the shim works it out for the processes that it starts */
+
+    struct cpu_mask cpu_mask; /* from the file SPEC_CPU_MASK; empty: the task is not bound to CPUs */
 };
 
 #define SPEC_BRIEF_MS   900
 #define SPEC_RESERVED   "reserved-mb"
 #define SPEC_STOP_SCOPE "stop-scope-turned"
 #define SPEC_SYSCALLS   "syscall-limits"
+#define SPEC_CPU_MASK   "cpu-mask"
 #define SPEC_UNSTARTED  "unstarted" /* an empty file that becomes the start marker, if it is there */
 
 /* Appends the file's bytes. Returns ERR_LIMIT if they are too many. */

@@ -146,6 +146,8 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
     struct task_labels labels;
     CHECK(task_labels_read(info, &labels, NULL) == 0); /* plan_make has seen them */
     p->spec.stdin_open = labels.stdin_open && request.image;
+    /* Leaders before 0.5.0 send no log position. They offer no way to exempt a path or to accept a missing disk. */
+    bool guards_mounts = p->on->store->witness.position.index != 0;
     const struct container_order order = {.options = p->on->options,
                                           .containment = p->on->containment,
                                           .command = info->command,
@@ -168,6 +170,8 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
                                           .image_check = labels.image_check,
                                           .image_volumes = labels.image_volumes,
                                           .unmade_paths = labels.host_paths,
+                                          .shared_paths = labels.shared_paths,
+                                          .guards_mounts = guards_mounts,
                                           .subpaths = labels.subpaths,
                                           .docker_process = labels.docker_process,
                                           .image_digest = launch->order->image_digest,
@@ -250,6 +254,7 @@ static int directory_make(struct preparation *p, const struct launch *launch) {
     if (rc == 0) rc = number_write(p, SPEC_STOP_SCOPE, p->spec.stop_scope_turned, &err);
     if (rc == 0) rc = number_write(p, SPEC_SYSCALLS, p->spec.syscall_limits, &err);
     if (rc == 0) rc = container_dir_gpus_write(fd, p->path, p->on->cards, &err);
+    if (rc == 0) rc = container_dir_cpu_mask_write(fd, p->path, &p->on->cpu_mask, &err);
     if (rc == 0) rc = container_dir_spec_write(fd, p->path, &spec, &err);
     buf_done(&spec);
     buf_done(&order);

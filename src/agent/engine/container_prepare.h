@@ -6,6 +6,7 @@
 
 #include "agent/common/cgroup.h"
 #include "agent/common/cgroup_spares.h"
+#include "agent/common/cpu_mask.h"
 #include "agent/engine/retention.h"
 #include "agent/host/container_host.h"
 #include "agent/task/launch.h"
@@ -22,6 +23,7 @@ struct prepare_host { /* borrowed */
     const char *endpoint;         /* HOST:PORT for the tasks' environment */
     const char *executor_sandbox; /* relative to the work directory; NULL: the task has no executor */
     uint64_t cards;               /* the cards that were chosen for it (task/gpus.h) */
+    struct cpu_mask cpu_mask;     /* the CPUs that were chosen for it (task/cpu_binding.h) */
     uint64_t disk_promised_bytes; /* what other tasks have requested and not yet written */
     bool role_pulls;              /* the image is pulled with credentials of the role */
 };

@@ -2,6 +2,7 @@
 #include "agent/engine/engine.h"
 
 #include <inttypes.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,14 +19,17 @@
 #include "agent/lifecycle/runner.h"
 #include "agent/lifecycle/step_check.h"
 #include "agent/shim/shim.h"
+#include "agent/task/cpu_binding.h"
 #include "agent/task/gpus.h"
 #include "agent/task/plan.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/lease.h"
+#include "base/ipv4.h"
 #include "base/log.h"
 #include "base/rng.h"
 #include "wire/resources_use.h"
+#include "wire/resources/system_paths.h"
 #include "wire/task_container.h"
 #include "wire/task_fields.h"
 #include "wire/task_labels.h"
@@ -187,6 +191,15 @@ static void forget(struct engine *e, struct instance *task) {
 
 /* ---- launch ---- */
 
+static bool is_job_run(const Mesos__V1__TaskInfo *info) {
+    const Mesos__V1__Environment *environment = info->command ? info->command->environment : NULL;
+    for (size_t i = 0; environment && i < environment->n_variables; i++) {
+        const char *name = environment->variables[i]->name;
+        if (!strcmp(name, "CONCLAVE_DUE") || !strcmp(name, "CONCLAVE_ONE_OFF")) return true;
+    }
+    return false;
+}
+
 static void container_describe(struct instance *task, const Mesos__V1__TaskInfo *info) {
     struct container_request request;
     struct task_limits limits;
@@ -196,7 +209,23 @@ static void container_describe(struct instance *task, const Mesos__V1__TaskInfo 
     task->has_image = request.image != NULL;
     task->confined = task_is_confined(info);
     task->own_network = request.network != NULL;
+    for (const struct container_volume *v = request.volumes; v < request.volumes + request.volume_n; v++)
+        task->has_volumes |= v->kind == VOLUME_NAMED || (v->kind == VOLUME_HOST && !host_path_is_system(v->source));
+    task->replaceable = task->copy && !task->has_volumes && !is_job_run(info);
     task->mem_limit = limits.mem_bytes == UINT64_MAX ? 0 : limits.mem_bytes;
+}
+
+/* Recognizes examples/floating-ip by two of its variables, which the example has set in every release. */
+static uint32_t floating_ip_of(const Mesos__V1__TaskInfo *info) {
+    const Mesos__V1__Environment *environment = info->command ? info->command->environment : NULL;
+    uint32_t address = 0;
+    bool has_router_id = false;
+    for (size_t i = 0; environment && i < environment->n_variables; i++) {
+        const char *name = environment->variables[i]->name, *value = environment->variables[i]->value;
+        if (value && !strcmp(name, "FLOATING_IP")) (void)ipv4_parse(value, strlen(value), &address);
+        has_router_id |= !strcmp(name, "FLOATING_ROUTER_ID");
+    }
+    return has_router_id ? address : 0;
 }
 
 /* Fills in the task's resources, time limits, health check and display fields. Returns false if memory runs out. */
@@ -219,6 +248,7 @@ static bool describe(struct instance *task, const struct launch_task *launched) 
     task->completion_ms = plan_completion_ms(info);
     task->warning = warning[0] ? strdup(warning) : NULL;
     checkups_describe(task, info);
+    if (task->copy && !task->confined && !task->own_network) task->floating_ip = floating_ip_of(info);
     step_check_init(task, info);
     port_check_init(task, launched->routed_ports, launched->routed_port_n);
     if (launched->reports_unopened) port_check_expose(task, launched->exposed_ports, launched->exposed_port_n);
@@ -237,8 +267,8 @@ static bool volumes_claimed(const struct engine *e, struct instance *task, const
 }
 
 /* Adds the task of a prepared container to the table and to the journal. */
-static int container_add(struct engine *e, const char *path, const struct launch *launch, uint64_t cards,
-                         struct workload_outcome *refusal) {
+static int container_add(struct engine *e, const char *path, const struct launch *launch,
+                         const struct prepare_host *host, struct workload_outcome *refusal) {
     const struct launch_key *key = &launch->tasks[0].key;
     struct instance *task = task_table_add(e->tasks, key, path);
     uint32_t unstarted = workload_unstarted_state(launch->tasks[0].batch);
@@ -250,7 +280,8 @@ static int container_add(struct engine *e, const char *path, const struct launch
         rc = refuse(refusal, unstarted, REASON_LAUNCH_FAILED, "The agent's journal is full");
     if (rc == 0) {
         if (e->options.fabric) fabric_task_add(e->options.fabric, task, &launch->tasks[0]);
-        task->cards = cards;
+        task->cards = host->cards;
+        task->cpu_mask = host->cpu_mask;
         if (e->reclaim) reclaim_task_added(e->reclaim, task);
         task->secrets_fd = e->secrets.fd;
         e->secrets.fd = 0;
@@ -281,6 +312,24 @@ static int gpus_take(const struct engine *e, const struct launch *launch, uint64
     (void)refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED,
                  "Not enough GPUs are free on the agent, because earlier tasks are still using them");
     return ERR_IO;
+}
+
+/* Tasks inherit the agent's affinity, so only those CPUs are candidates. Fails as container_prepare does. */
+static int cpus_take(const struct engine *e, const struct launch *launch, struct cpu_mask *ret,
+                     struct workload_outcome *refusal) {
+    struct cpu_mask allowed;
+    cpu_set_t affinity;
+    _Static_assert(sizeof affinity == sizeof allowed, "both are the kernel's mask");
+    if (sched_getaffinity(0, sizeof affinity, &affinity) != 0)
+        return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED,
+                      "The agent cannot read its CPU affinity: turn off CPU binding for this role");
+    memcpy(&allowed, &affinity, sizeof allowed);
+    struct cpu_loads loads = {{0}};
+    for (const struct instance *task = NULL; (task = task_table_next(e->tasks, task));)
+        if (task->workload.state != WORKLOAD_ENDED)
+            cpu_loads_add(&loads, &task->cpu_mask, resources_limits(&task->resources).cpu_milli);
+    *ret = cpu_binding_choose(&allowed, &loads, resources_limits(&launch->resources).cpu_milli);
+    return 0;
 }
 
 static struct prepare_host prepare_host_of(struct engine *e) {
@@ -323,12 +372,13 @@ static int container_launch(struct engine *e, const struct launch *launch, struc
     host.role_pulls = e->secrets.pulls;
     container_dir_path(&launch->tasks[0].key, path);
     int rc = gpus_take(e, launch, &host.cards, refusal);
+    if (rc == 0 && launch->order->cpu_binding) rc = cpus_take(e, launch, &host.cpu_mask, refusal);
     if (rc == 0) rc = container_prepare(&host, path, launch, refusal);
     if (rc == ERR_IO) refusal->state = workload_unstarted_state(batch);
     if (rc == ERR_IO) host_watch_start_failed(e->host, refusal->text);
     if (rc) return rc;
     if (!e->options.volumes || volumes_admit(e->options.volumes, &launch->tasks[0], why) == 0)
-        return container_add(e, path, launch, host.cards, refusal);
+        return container_add(e, path, launch, &host, refusal);
     (void)container_dir_discard(e->store->work_fd, path, NULL);
     return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, why);
 }
@@ -515,6 +565,7 @@ static int on_resumed(void *ctx, const char *path, const struct launch_task *lau
     struct instance *task = task_table_add(e->tasks, &launched->key, path);
     if (!task) return ERR_NOMEM;
     task->cards = container_dir_gpus(e->store->work_fd, path);
+    task->cpu_mask = container_dir_cpu_mask(e->store->work_fd, path);
     task->updates = *updates;
     updates_init(updates);
     (void)describe(task, launched);           /* if memory runs out, the task runs on with fewer details */

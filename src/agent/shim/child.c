@@ -156,10 +156,17 @@ static void working_dir_enter(const struct spec *spec, int status_fd) {
         fail(status_fd, "cannot enter the working directory", spec->working_dir, errno);
 }
 
+/* A container inherits the affinity through its runtime. */
+static void cpus_bind(const struct cpu_mask *mask, int status_fd) {
+    if (cpu_mask_count(mask) > 0 && syscall(SYS_sched_setaffinity, 0, sizeof *mask, mask) != 0)
+        fail(status_fd, "cannot set", "the CPU affinity", errno);
+}
+
 static void confine(const struct spec *spec, int status_fd) {
     oom_score_raise(spec->oom_adjustment);
     rlimits_set(spec, status_fd);
     time_slice_set(spec->cpu_shares);
+    cpus_bind(&spec->cpu_mask, status_fd);
     if (spec->runtime) {
         runtime_surround(spec, status_fd);
         return;

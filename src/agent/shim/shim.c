@@ -39,6 +39,7 @@
 #include "agent/shim/secrets.h"
 #include "agent/shim/stop.h"
 #include "agent/shim/terminal.h"
+#include "base/text_file.h"
 #include "base/clock.h"
 #include "base/released_text.h"
 
@@ -102,6 +103,11 @@ static int record_write(struct shim *s) {
     return ok && CRASH_POINT("exit", rename("exit.tmp", "exit")) == 0 ? SHIM_DONE : SHIM_FAILED;
 }
 
+static void cpu_mask_read(struct cpu_mask *ret) {
+    char bytes[sizeof *ret + 1];
+    if (text_file_read(AT_FDCWD, SPEC_CPU_MASK, bytes, sizeof bytes) == sizeof *ret) memcpy(ret, bytes, sizeof *ret);
+}
+
 /* Takes the lock and reads the spec. */
 static int directory_take(struct shim *s) {
     s->lock_fd = open("lock", O_RDWR | O_CLOEXEC);
@@ -123,6 +129,7 @@ static int directory_take(struct shim *s) {
     spec.reserved_mb = shim_number_read(SPEC_RESERVED);
     spec.stop_scope_turned = shim_number_read(SPEC_STOP_SCOPE) != 0;
     if (spec.runtime) spec.syscall_limits = shim_number_read(SPEC_SYSCALLS);
+    cpu_mask_read(&spec.cpu_mask);
     return -1; /* go on */
 }
 

@@ -180,6 +180,18 @@ int container_dir_text(int work_fd, const char *path, const char *file, char *re
     return 0;
 }
 
+int container_dir_cpu_mask_write(int work_fd, const char *path, const struct cpu_mask *mask, struct err *err) {
+    const struct buf bytes = {.data = (uint8_t *)(uintptr_t)mask, .len = sizeof *mask};
+    return cpu_mask_count(mask) ? container_dir_write(work_fd, path, SPEC_CPU_MASK, &bytes, err) : 0;
+}
+
+struct cpu_mask container_dir_cpu_mask(int work_fd, const char *path) {
+    struct cpu_mask mask = {{0}};
+    char bytes[sizeof mask + 1] = "";
+    if (container_dir_text(work_fd, path, SPEC_CPU_MASK, bytes, sizeof bytes) == 0) memcpy(&mask, bytes, sizeof mask);
+    return mask;
+}
+
 int container_dir_gpus_write(int work_fd, const char *path, uint64_t cards, struct err *err) {
     char text[24];
     (void)snprintf(text, sizeof text, "%llu", (unsigned long long)cards);

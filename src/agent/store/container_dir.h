@@ -5,6 +5,7 @@
  *   launch   the Launch message of the order, sealed         agent, before anything else
  *   spec     what the shim runs                              agent
  *   cards    its GPUs, if it has any                         agent, before the spec
+ *   cpu-mask its CPUs, if it is bound to any                 agent, before the spec
  *   lock     who runs it                                     agent makes it, shim holds it
  *   started  start marker; then up: it was exec'd            shim (shim.h)
  *   exit     exit record                                     shim, or the agent where it was killed
@@ -54,6 +55,10 @@ void container_dir_leave(int work_fd, const char *path);
 /* The set of its GPUs (task/gpus.h). The empty set has no file. One that cannot be read counts as all cards. */
 int container_dir_gpus_write(int work_fd, const char *path, uint64_t cards, struct err *err);
 uint64_t container_dir_gpus(int work_fd, const char *path);
+
+/* The CPUs that it is bound to. The empty set has no file. */
+int container_dir_cpu_mask_write(int work_fd, const char *path, const struct cpu_mask *mask, struct err *err);
+struct cpu_mask container_dir_cpu_mask(int work_fd, const char *path);
 
 /* Lets the container run until that time of clock_boot_ms. */
 int container_dir_lease_write(int work_fd, const char *path, uint64_t until_ms, struct err *err);

@@ -8,6 +8,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "agent/common/cpu_mask.h"
 #include "agent/task/launch_key.h"
 #include "agent/store/task_dir.h"
 #include "agent/task/updates.h"
@@ -84,6 +85,7 @@ struct instance {
     char *name;            /* owned */
     char *role;            /* owned */
     char *warning;         /* owned; for TASK_RUNNING: what the task runs without; NULL: nothing */
+    struct cpu_mask cpu_mask;
     struct resources resources;
     uint64_t grace_ms;      /* the task's own kill grace; UINT64_MAX: none */
     uint64_t completion_ms; /* 0: no limit */
@@ -92,9 +94,12 @@ struct instance {
     uint64_t lease_ms;      /* launch.h */
     uint64_t cards;         /* the cards that it holds until it has ended (task/gpus.h) */
     uint32_t mark;          /* that its sockets get (network/role_marks.h); 0: none */
+    uint32_t floating_ip;   /* the address that it manages (link/floating_ips.h); 0: none */
     bool copy;              /* of a service or job */
     bool prepared;          /* its container needs the preparer */
     bool has_image, own_network, confined;
+    bool has_volumes;           /* It mounts a named volume, or a host path that is not a system path. */
+    bool replaceable;           /* It is a copy of a service without volumes, which can run anywhere. */
     bool has_storage;           /* It mounts shared storage. */
     bool custom_executor;       /* It gets SHUTDOWN instead of SIGTERM. */
     struct task_parent *parent; /* owned; NULL: it belongs to no executor */

@@ -44,6 +44,11 @@ static int one_change(struct batch_client *c, const Batch *batch, const void *ct
         c->err = refusal;
     }
     if (!answer) return c->err.code;
+    if (retries && answer->changed && batch->no_requeue && batch->attempts->started)
+        fprintf(stderr,
+                "conclave: note: batch %" PRIu64
+                " was submitted with --no-requeue, but this retry runs its unfinished tasks again\n",
+                batch->number);
     if (c->o.output != OUTPUT_TABLE) return print_row(&answer->base), 0;
     if (!removes && !answer->changed && !c->unsure)
         fprintf(stderr, "conclave: note: batch %" PRIu64 " had nothing to %s\n", batch->number, api_verb(action));

@@ -3,6 +3,7 @@
 #include "cli/batch/run.h"
 
 #include <inttypes.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/err_cause.h"
@@ -16,6 +17,7 @@
 #include "cli/batch/wait.h"
 #include "cli/service/flags.h"
 #include "cli/service/role_hints.h"
+#include "cli/slurm/reads.h"
 #include "cli/slurm/script.h"
 #include "cli/term/interrupt.h"
 #include "services/body/batch.h"
@@ -31,7 +33,8 @@ struct run {
     struct batch_client client;
     struct service_flags flags;
     struct batch_waiting waiting;
-    bool detach, script;
+    bool detach, script, no_requeue;
+    bool no_requeue_required; /* The flag is on the command line, and not only in the script. */
     const char *array, *lines_path, *time, *priority, *export;
     struct slurm_script slurm;
     uint64_t gang, retries, max_running;
@@ -63,6 +66,8 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
          "time limit per attempt, such as 90s or 1h30m (default: no limit)"},
         {"retries", FLAG_U64, &r->retries, 0, BATCH_RETRIES_MAX, false, "N",
          "number of times to retry a failed task (default: 0)"},
+        {"no-requeue", FLAG_BOOL, &r->no_requeue, 0, 0, false, "",
+         "fail a task that is lost or evicted instead of running it again"},
         {"max-running", FLAG_U64, &r->max_running, 1, BATCH_TASKS_MAX, false, "N",
          "maximum number of concurrent tasks (default: as many as fit)"},
         {"priority", FLAG_STRING, &r->priority, 1, 40, false, "N",
@@ -115,6 +120,8 @@ static bool script_read(struct run *r, const struct slurm_submission *submission
                                       .workdir = service_flags_last(f, "workdir,w"),
                                       .image = service_flags_last(f, "image"),
                                       .user = service_flags_last(f, "user,u"),
+                                      .retries = r->retries > 0,
+                                      .no_requeue = r->no_requeue,
                                       .export = r->export,
                                       .functions = environment_has_functions(),
                                       .unsealed = unsealed,
@@ -127,6 +134,7 @@ static bool script_read(struct run *r, const struct slurm_submission *submission
     memset(r, 0, sizeof *r);
     r->script = rc == 0 && run_read(r, line.argc, line.argv, ret_exit);
     r->slurm = line.script;
+    r->no_requeue_required = given.no_requeue;
     return r->script;
 }
 
@@ -176,6 +184,7 @@ static int numbers_read(const struct run *r, Conclave__Batches__Terms *t, struct
     t->has_gang = (t->gang = (uint32_t)r->gang) != 0;
     t->has_retries = (t->retries = (uint32_t)r->retries) != 0;
     t->has_max_running = (t->max_running = (uint32_t)r->max_running) != 0;
+    t->has_no_requeue = t->no_requeue = r->no_requeue;
     t->has_time_limit_ms = r->time != NULL;
     if (r->time && !duration_parse(r->time, &t->time_limit_ms) && !compose_time_read(r->time, &t->time_limit_ms))
         return err_set(err, ERR_INVALID, "--time: invalid duration '%s'; include a unit, as in 90s, 1h30m or 2d",
@@ -284,6 +293,33 @@ static const BatchChanged *put_send(struct run *r) {
     return made;
 }
 
+/* Clusters below feature level 5 have always run scripts that contain --no-requeue, so they still do, with a warning.
+ * Older masters reject the key as invalid. */
+static const BatchChanged *put_send_compatible(struct run *r) {
+    const struct batch_client *c = &r->client;
+    const BatchChanged *made = put_send(r);
+    if (made || c->unsure || !r->script || !r->no_requeue || r->no_requeue_required) return made;
+    if (c->err.cause != ERR_CAUSE_LEVEL_TOO_LOW && c->err.code != ERR_INVALID) return NULL;
+    r->batch.terms.has_no_requeue = r->batch.terms.no_requeue = false;
+    made = put_send(r);
+    if (made)
+        fputs("conclave: note: --no-requeue requires feature level 5, so this job will run again if it is evicted or "
+              "lost; see conclave upgrade check\n",
+              stderr);
+    return made;
+}
+
+/* Some tools parse the stderr of sbatch together with its stdout. So, unless the script is known to count CPUs, only a
+ * person at a terminal gets the note. */
+static void cpu_binding_report(const struct run *r, const Batch *batch) {
+    if (!r->slurm.text || !batch || !batch->has_cpu_binding || batch->cpu_binding) return;
+    if (!slurm_script_counts_cpus(r->slurm.text) && !isatty(STDERR_FILENO)) return;
+    fprintf(stderr,
+            "conclave: note: the job will see all CPUs of its machine; to limit it to the CPUs it requests, run "
+            "conclave role set '%s' --cpu-binding on\n",
+            r->batch.role ? r->batch.role : "*");
+}
+
 /* Returns the last answer. A batch that its key has found gets all lines again, and the masters compare them. */
 static const BatchChanged *lines_send(struct run *r, const BatchChanged *answer) {
     struct batch_client *c = &r->client;
@@ -346,8 +382,9 @@ static int run_submit(struct run *r, bool silent) {
     struct batch_client *c = &r->client;
     role_new_report(&c->o, r->batch.role, true);
     interrupt_catch();
-    const BatchChanged *made = put_send(r);
+    const BatchChanged *made = put_send_compatible(r);
     if (!made) return c->err.code;
+    cpu_binding_report(r, made->batch);
     const uint64_t number = r->number = made->number;
     bool own = made->changed || r->batch.key == r->key;
     if (!own)
@@ -376,7 +413,8 @@ static int run_submit(struct run *r, bool silent) {
 }
 
 static bool cannot_seal(const struct run *r) {
-    return r->batch.environment.len && !r->number && r->client.err.cause == ERR_CAUSE_LEVEL_TOO_LOW;
+    return r->batch.environment.len && !r->number && !r->batch.terms.no_requeue &&
+           r->client.err.cause == ERR_CAUSE_LEVEL_TOO_LOW;
 }
 
 /* A script whose own line says --export=ALL still runs in a cluster that cannot seal, with a note. */

@@ -82,7 +82,9 @@ void batch_failures_print(const Batch *batch) {
 }
 
 static void losses_print(const Batch *batch) {
-    if (batch->attempts->lost) puts("\nThese attempts were lost, so the affected tasks may have run twice:");
+    if (batch->attempts->lost)
+        puts(batch->no_requeue ? "\nThese attempts were lost, and were not requeued:"
+                               : "\nThese attempts were lost, so the affected tasks may have run twice:");
     for (size_t i = 0; i < batch->n_lost; i++) {
         const Conclave__BatchApi__Loss *l = batch->lost[i];
         say("  index %" PRIu32 ": %s on %s, %s", l->index, l->task, l->machine, wall_text(l->wall_ms, (char[32]){0}));
@@ -111,6 +113,7 @@ static void terms_print(struct batch_client *c, const Batch *b) {
     say("role       %s, priority %" PRId32, b->role, b->priority);
     if (b->resources) say("each task  %s", b->resources);
     if (b->has_time_limit_ms) say("limit      %s for an attempt", compose_time_text(b->time_limit_ms, figure));
+    if (b->no_requeue) say("requeue    never");
     if (b->retries) say("retries    %" PRIu32, b->retries);
     if (b->max_running) say("at once    %" PRIu32, b->max_running);
     for (size_t i = 0; i < b->n_after; i++)

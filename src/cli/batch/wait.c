@@ -83,7 +83,7 @@ static int end_print(struct batch_client *c, const Batch *brief) {
     } else {
         print_row(&batch->base);
     }
-    if (table && batch->attempts->lost)
+    if (table && batch->attempts->lost && !batch->no_requeue)
         printf("Some attempts were lost, so the affected tasks may have run twice. Run conclave batch show %" PRIu64
                " for details.\n",
                batch->number);

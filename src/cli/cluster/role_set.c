@@ -55,6 +55,13 @@ static int weight_check(const char *text, Conclave__Roles__Terms *ret, struct er
     return err_set(err, ERR_INVALID, "--weight: invalid value '%.40s': must be between 0.001 and 1000000", text);
 }
 
+static int cpu_binding_check(const char *text, Conclave__Roles__Terms *ret, struct err *err) {
+    ret->has_cpu_binding = text != NULL;
+    ret->cpu_binding = text && !strcmp(text, "on");
+    if (!text || ret->cpu_binding || !strcmp(text, "off")) return 0;
+    return err_set(err, ERR_INVALID, "--cpu-binding: invalid value '%.40s': must be on or off", text);
+}
+
 static void list_change_print(const char *what, const char *before, const char *now) {
     before = before ? before : "none";
     now = now ? now : "none";
@@ -97,6 +104,10 @@ static int terms_send(const struct options *o, Conclave__Roles__Terms *terms, bo
     arena_init(&arena, 2 * (size_t)CLIENT_ANSWER_MAX);
     const Conclave__Roles__Roles *before = roles_ask(o, &arena);
     int rc = terms_post(o, terms, force, &err);
+    if (rc == ERR_INVALID && terms->has_cpu_binding && !terms->cpu_binding) { /* Older masters reject the key. */
+        terms->has_cpu_binding = false;
+        rc = terms_post(o, terms, force, &err);
+    }
     if (rc == ERR_INVALID && terms->has_max_image_mb && !terms->max_image_mb) { /* Older masters reject the key. */
         terms->has_max_image_mb = false;
         rc = terms_post(o, terms, force, &err);
@@ -126,7 +137,7 @@ int role_set_main(int argc, char **argv) {
     struct options o = {0};
     static struct flag_list guarantees, limits, mounts;
     static char guarantee_scratch[LIST_BYTES], limit_scratch[LIST_BYTES], mounts_scratch[LIST_BYTES];
-    const char *weight = NULL, *guarantee = NULL, *limit = NULL;
+    const char *weight = NULL, *guarantee = NULL, *limit = NULL, *cpu_binding = NULL;
     uint64_t services = NOT_GIVEN, copies = NOT_GIVEN, volumes = NOT_GIVEN, image_mb = NOT_GIVEN;
     bool force = false;
     const struct flag table[] = {
@@ -146,18 +157,21 @@ int role_set_main(int argc, char **argv) {
          "maximum size of pushed images on each agent; 0 means the default limit"},
         {"mounts", FLAG_LIST, &mounts, 0, 0, false, "LIST",
          "shared storage that the role may mount: nfs:SERVER,..., or none"},
+        {"cpu-binding", FLAG_STRING, &cpu_binding, 1, 40, false, "on|off",
+         "run each batch task on only as many CPUs as it requests (default: off)"},
         {"force", FLAG_BOOL, &force, .help = "allow a limit below current usage or a guarantee above cluster capacity"},
         {0}};
     Conclave__Roles__Terms terms = CONCLAVE__ROLES__TERMS__INIT;
     struct err err = {0};
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
-    if (weight_check(weight, &terms, &err) ||
+    if (weight_check(weight, &terms, &err) || cpu_binding_check(cpu_binding, &terms, &err) ||
         amounts_check("guarantee", &guarantees, guarantee_scratch, &guarantee, &err) ||
         amounts_check("limit", &limits, limit_scratch, &limit, &err) ||
         mounts_check(&mounts, mounts_scratch, &terms.mounts, &err))
         return usage_error(&err);
-    if (!weight && !guarantee && !limit && !terms.mounts && (services & copies & volumes & image_mb) == NOT_GIVEN) {
+    if (!weight && !guarantee && !limit && !terms.mounts && !cpu_binding &&
+        (services & copies & volumes & image_mb) == NOT_GIVEN) {
         (void)err_set(&err, ERR_INVALID, "specify at least one setting, such as --weight, --guarantee or --limit");
         return usage_error(&err);
     }
@@ -183,5 +197,6 @@ int role_reset_main(int argc, char **argv) {
     terms.guarantee = terms.limit = terms.mounts = (char *)"";
     terms.has_weight = terms.has_max_services = terms.has_max_copies = terms.has_max_volumes = terms.has_max_image_mb =
         true;
+    terms.has_cpu_binding = true;
     return terms_send(&o, &terms, false);
 }

@@ -40,7 +40,7 @@ static const struct row {
     [SBATCH_NICE] = {"--nice", .alone = true},
     [SBATCH_NODELIST] = {"--nodelist", .letter = 'w'},
     [SBATCH_NODES] = {"--nodes", .letter = 'N'},
-    [SBATCH_NO_REQUEUE] = {"--no-requeue", .alone = true, .advice = "evicted or lost tasks are always requeued"},
+    [SBATCH_NO_REQUEUE] = {"--no-requeue", .alone = true},
     [SBATCH_NTASKS] = {"--ntasks", .letter = 'n'},
     [SBATCH_NTASKS_PER_NODE] = {.name = "--ntasks-per-node"},
     [SBATCH_OPEN_MODE] = {.name = "--open-mode"},
@@ -144,6 +144,7 @@ static int option_read(struct reader *r, const char *word, struct err *err) {
         (void)buf_printf(r->notes, "%u: ignoring unsupported option %s; %s\n", r->line, row->name, row->advice);
     else if (!row->alone && (!value || !*value))
         return err_set(err, ERR_INVALID, "%u: %s requires a value", r->line, row->name);
+    if (row == &rows[SBATCH_REQUEUE]) r->found[SBATCH_NO_REQUEUE].value = NULL; /* The later option wins. */
     if (row && row < rows + SBATCH_OPTIONS)
         r->found[row - rows] = (struct directive){row->name, value ? value : "", r->line};
     return 0;

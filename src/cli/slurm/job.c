@@ -328,13 +328,24 @@ static void signal_flags(struct job *j) {
     }
 }
 
+static void requeue_flags(const struct job *j) {
+    const struct directive *d = &j->of[SBATCH_NO_REQUEUE];
+    if (d->value || j->caller->given.no_requeue) number_export(j, "WRAP_NO_REQUEUE", 1);
+    if (!d->value) return;
+    if (j->caller->given.retries)
+        (void)buf_printf(j->notes, "%u: --retries overrides --no-requeue, so the job may start more than once\n",
+                         d->line);
+    else
+        flag(j, "--no-requeue");
+}
+
 /* For the wrapper, srun and scontrol. */
 static void step_flags(struct job *j) {
     const char *time = j->caller->given.time;
     uint64_t ms;
     if (time && (duration_parse(time, &ms) || compose_time_read(time, &ms))) j->limit_s = share(ms, 1000);
     if (j->limit_s) number_export(j, "WRAP_LIMIT", j->limit_s);
-    if (j->of[SBATCH_NO_REQUEUE].value) number_export(j, "WRAP_NO_REQUEUE", 1);
+    requeue_flags(j);
     signal_flags(j);
     (void)buf_printf(j->flags, "--env=SLURM_WRAP_NAMED=");
     slurm_calls_note(j->text, j->spread, j->flags, j->notes);

@@ -18,7 +18,7 @@ struct slurm_submission {
 struct slurm_given {
     const char *name, *array, *processors, *time;
     uint64_t gang;
-    bool lines, memory, resources, after, workdir, image, user;
+    bool lines, memory, resources, after, workdir, image, user, retries, no_requeue;
     const char *export;                        /* the value of that flag */
     bool functions;                            /* the caller exports some that only bash passes on */
     bool unsealed;                             /* the cluster is too old to seal an environment */

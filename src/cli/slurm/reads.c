@@ -122,6 +122,15 @@ static bool is_assignment(const struct mention *m) {
     return *m->end == '=' && (first || follows(m->line, m->begin, "export"));
 }
 
+bool slurm_script_counts_cpus(const char *script) {
+    static const char *const idioms[] = {
+        "$(nproc",           "`nproc",    "nproc\n",        "nproc ",     "nproc;",
+        "sched_getaffinity", "cpu_count", "availableCores", "--cpu-bind", "--cpu_bind"};
+    for (size_t i = 0; i < sizeof idioms / sizeof *idioms; i++)
+        if (strstr(script, idioms[i])) return true;
+    return false;
+}
+
 bool slurm_script_requires(const char *script, const char *name) {
     struct mention m = {.line = script};
     const size_t len = strlen(name);

@@ -9,5 +9,7 @@
 
 /* Whether the script reads the variable without a default, before it has assigned it or tested whether it is set. */
 bool slurm_script_requires(const char *script, const char *name);
+/* Whether the script mentions a common way to count the usable CPUs, or asks srun to bind them. */
+bool slurm_script_counts_cpus(const char *script);
 
 #endif

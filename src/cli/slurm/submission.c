@@ -31,6 +31,7 @@ int submission_overlay(const struct slurm_submission *submission, struct arena *
     if (rc) return err_set(err, rc, "0%s", why.text + strspn(why.text, DIGITS));
     if (given[SBATCH_MEM].value || given[SBATCH_MEM_PER_CPU].value || given[SBATCH_MEM_PER_GPU].value)
         of[SBATCH_MEM].value = of[SBATCH_MEM_PER_CPU].value = of[SBATCH_MEM_PER_GPU].value = NULL;
+    if (given[SBATCH_REQUEUE].value) of[SBATCH_NO_REQUEUE].value = NULL;
     for (size_t i = 0; i < SBATCH_OPTIONS; i++)
         if (given[i].value) of[i] = (struct directive){given[i].name, given[i].value, 0};
     return 0;

@@ -32,17 +32,16 @@ struct job_walk {
 
 static const char *const state_names[JOB_STATES][2] = {
     {"PENDING", "PD"},   {"RUNNING", "R"},  {"COMPLETING", "CG"},     {"COMPLETED", "CD"}, {"FAILED", "F"},
-    {"CANCELLED", "CA"}, {"TIMEOUT", "TO"}, {"OUT_OF_MEMORY", "OOM"}, {"NODE_FAIL", "NF"}};
+    {"CANCELLED", "CA"}, {"TIMEOUT", "TO"}, {"OUT_OF_MEMORY", "OOM"}, {"NODE_FAIL", "NF"}, {"PREEMPTED", "PR"}};
 
 const char *job_state_name(enum job_state state, bool in_short) {
     return state_names[state][in_short];
 }
 
 int job_states_read(const char *list, uint32_t *ret) {
-    static const char never[] =
-        "BF,BOOT_FAIL,CF,CONFIGURING,DL,DEADLINE,PR,PREEMPTED,RD,RESV_DEL_HOLD,RF,REQUEUE_FED,RH,"
-        "REQUEUE_HOLD,RQ,REQUEUED,RS,RESIZING,RV,REVOKED,SI,SIGNALING,SE,SPECIAL_EXIT,SO,"
-        "STAGE_OUT,ST,STOPPED,S,SUSPENDED";
+    static const char never[] = "BF,BOOT_FAIL,CF,CONFIGURING,DL,DEADLINE,RD,RESV_DEL_HOLD,RF,REQUEUE_FED,RH,"
+                                "REQUEUE_HOLD,RQ,REQUEUED,RS,RESIZING,RV,REVOKED,SI,SIGNALING,SE,SPECIAL_EXIT,SO,"
+                                "STAGE_OUT,ST,STOPPED,S,SUSPENDED";
     *ret = 0;
     for (size_t len; *list; list += len + (list[len] == ',')) {
         len = strcspn(list, ",");
@@ -89,11 +88,9 @@ static enum job_state state_of(const Batch *batch, const BatchTask *task) {
     static const struct {
         const char *cause;
         enum job_state state;
-    } ends[] = {{TASK_CAUSE_TIME_LIMIT, JOB_TIMEOUT},
-                {TASK_CAUSE_OUT_OF_MEMORY, JOB_OUT_OF_MEMORY},
-                {TASK_CAUSE_KILLED, JOB_CANCELLED},
-                {TASK_CAUSE_CANCELLED, JOB_CANCELLED},
-                {TASK_CAUSE_LOST, JOB_NODE_FAIL}};
+    } ends[] = {{TASK_CAUSE_TIME_LIMIT, JOB_TIMEOUT}, {TASK_CAUSE_OUT_OF_MEMORY, JOB_OUT_OF_MEMORY},
+                {TASK_CAUSE_KILLED, JOB_CANCELLED},   {TASK_CAUSE_CANCELLED, JOB_CANCELLED},
+                {TASK_CAUSE_LOST, JOB_NODE_FAIL},     {TASK_CAUSE_PREEMPTED, JOB_PREEMPTED}};
     bool cancelling = !strcmp(batch->state, "cancelling");
     if (!task || !strcmp(task->state, "waiting")) return batch->ended || cancelling ? JOB_CANCELLED : JOB_PENDING;
     if (!strcmp(task->state, "running")) return cancelling ? JOB_COMPLETING : JOB_RUNNING;
@@ -189,7 +186,8 @@ static int whole_tell(struct job_walk *w) {
     if (!page) return page_fail(w);
     for (size_t i = 0; i < page->n_tasks; i++) {
         const BatchTask *task = page->tasks[i];
-        if (!speaker || !strcmp(task->state, "running") ||
+        const bool bystander = speaker && speaker->cause_code && !strcmp(speaker->cause_code, TASK_CAUSE_GANG_FAILED);
+        if (!speaker || !strcmp(task->state, "running") || (bystander && b->no_requeue && task->cause) ||
             (strcmp(speaker->state, "running") && !speaker->has_exit_status && task->has_exit_status))
             speaker = task;
     }

@@ -22,6 +22,7 @@ enum job_state {
     JOB_TIMEOUT,
     JOB_OUT_OF_MEMORY,
     JOB_NODE_FAIL,
+    JOB_PREEMPTED,
     JOB_STATES
 };
 #define JOBS_ACTIVE (1u << JOB_PENDING | 1u << JOB_RUNNING | 1u << JOB_COMPLETING)

@@ -102,6 +102,10 @@ static int job_change(struct batch_client *c, const struct job_id *id, const cha
                           verb, id->batch);
     const Batch *batch = batch_get(c, id->batch, true);
     if (!batch) return slurm_fail("%s", c->err.text);
+    if (requeues && batch->no_requeue)
+        return slurm_fail("Requested operation is presently disabled for job %" PRIu64
+                          ", which was submitted with --no-requeue; submit it again",
+                          id->batch);
     if (requeues && (!batch->ended || batch->succeeded == batch->count))
         return slurm_fail("job %" PRIu64 " is %s; only failed or cancelled jobs can be requeued from outside the job",
                           id->batch, batch->state);

@@ -14,10 +14,12 @@
 #include "scheduler/node/authenticate.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/agents/volume_orders.h"
+#include "scheduler/state/quota.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/obligations.h"
 #include "scheduler/state/services/services.h"
 #include "scheduler/state/services/unchecked.h"
+#include "scheduler/state/services/sticky.h"
 #include "services/proxy/backends.h"
 #include "services/spec/exposed_ports.h"
 #include "services/spec/spec_options.h"
@@ -171,7 +173,8 @@ static void rights_tell(const struct leader *lead, const struct framework *f, co
 static uint64_t drain_ms_of(const struct state *state, const struct task *copy) {
     const struct slot *slot = state_slot_of_task(state, copy->number);
     if (state_service(state, slot->service)->job) return 0;
-    return state_version(state, copy->number == slot->old_task ? slot->old_version : slot->version)->policy.drain_ms;
+    uint64_t version = copy->number == slot->old_task ? slot->old_version : slot->version;
+    return version_drain_ms(state, state_version(state, version));
 }
 
 void agents_list_ask(struct agents *a, struct agent_link *l) {
@@ -288,6 +291,7 @@ void agents_send_launch(struct agents *a, const struct task *task) {
         launch.n_exposed_ports = spec_exposed_ports(version->parsed, exposed_ports, ROUTED_PORTS_MAX);
     launch.has_lease_ms = lock != NULL;
     launch.lease_ms = lock ? lock->lease_ms : 0;
+    launch.has_cpu_binding = launch.cpu_binding = task->in_batch && role_binds_cpus(a->lead->state, launch.role);
     launch.has_drain_ms = task->in_slot;
     launch.drain_ms = task->in_slot ? drain_ms_of(a->lead->state, task) : 0;
     launch.attachment = attachment_of(a->lead->state, task, &arena);

@@ -219,6 +219,9 @@ void serve_update_roles(struct call *call) {
         to->max_image_mb = from->max_image_mb;
         to->has_max_image_mb = from->max_image_mb ||
                                (from->has_max_image_mb && state_config(call->lead->state)->level >= IMAGE_LIMITS_LEVEL);
+        to->cpu_binding = from->cpu_binding;
+        to->has_cpu_binding =
+            from->cpu_binding || (from->has_cpu_binding && state_config(call->lead->state)->level >= CPU_BINDING_LEVEL);
         to->has_weight_milli = from->has_weight;
         if (from->weight != 0) rc = weight_read(from->weight, to, &err);
     }

@@ -74,7 +74,7 @@ static const char *stop_reason(const struct state *state, const struct slot *slo
         return task_awaits_conversion(state, task, slot->version)
                    ? "its volume is being converted to or from a replicated volume"
                    : "its volume is being moved";
-    if (slot->room_for && task->number == slot->old_task) return "it is making room for a copy that has failed over";
+    if (slot->room_for && task->number == slot->old_task) return "it is making room for a copy that needs its machine";
     if (state_agent(state, task->agent)->shutdown_wall_ms) return "its host is shutting down";
     const struct agent *agent = state_agent(state, task->agent);
     if (agent->drained) return "its machine is draining";
@@ -612,6 +612,8 @@ static void tell_role(struct event_watch *w, const struct state *state, const ch
     if (role && !strcmp(role->name, name) && role->max_image_mb)
         (void)snprintf(text + strlen(text), sizeof text - strlen(text), ", with an image limit of %u MB",
                        role->max_image_mb);
+    if (role && !strcmp(role->name, name) && role->cpu_binding)
+        (void)snprintf(text + strlen(text), sizeof text - strlen(text), ", with CPU binding");
     tell(w, EVENT_role_changed, text);
 }
 

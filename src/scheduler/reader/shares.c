@@ -411,6 +411,7 @@ static void role_write(struct json_writer *w, const struct question *q, const st
     member_u64(w, "services", tally->services);
     json_key(w, "fair_share");
     json_double(w, fair_share_of(view->state, tallies, role));
+    if (role_binds_cpus(view->state, role->name)) member_bool(w, "cpu_binding", true);
     terms_write(w, role, tally, &c->total);
     role_waits_write(w, waits, role);
     member_array(w, "leaves");

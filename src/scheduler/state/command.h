@@ -168,6 +168,8 @@
     X(log, command, 5, 5)                                                                                              \
     X(log, member_replace, 1130, 5)                                                                                    \
     X(log, config, 1150, 5)                                                                                            \
+    X(batches, terms, 10, 5)                                                                                           \
+    X(log, role_terms, 1240, 5)                                                                                        \
     X(log, config, 940, 5)                                                                                             \
     X(log, volume_remove, 940, 5)                                                                                      \
     X(log, stack_rollback, 940, 5)                                                                                     \

@@ -14,11 +14,12 @@
 #include "wire/names.h"
 #include "wire/resources_use.h"
 
-#define QUOTA_LEVEL     2
-#define QUOTA_ROLES_MAX 10000                 /* for which anything is set */
-#define QUOTA_NAMES_MAX RESOURCES_AMOUNTS_MAX /* of resources, in all limits and guarantees together */
-#define WEIGHT_ONE      1000
-#define WEIGHT_MAX      1000000000
+#define QUOTA_LEVEL       2
+#define CPU_BINDING_LEVEL 5
+#define QUOTA_ROLES_MAX   10000                 /* for which anything is set */
+#define QUOTA_NAMES_MAX   RESOURCES_AMOUNTS_MAX /* of resources, in all limits and guarantees together */
+#define WEIGHT_ONE        1000
+#define WEIGHT_MAX        1000000000
 
 #define QUOTA_MEMORY_UNSTATED "The task's role has a memory limit, so the task must state how much memory it takes"
 
@@ -41,6 +42,8 @@ static inline bool role_has_quota(const struct role *role) {
 int role_name_order(const char *a, const char *b);
 /* Returns the role of that name, or else the nearest one above it that has a record. NULL: there is none. */
 const struct role *role_nearest(const struct state *state, const char *name);
+/* Whether CPU binding is enabled for the role or for one of its parents. */
+bool role_binds_cpus(const struct state *state, const char *name);
 
 /* Computes the scalars that count against the role's limit and for its guarantee: its reservations, and what
  * its tasks take beside reservations. As in Mesos, tasks on an unreachable agent do not count, or a role at its limit

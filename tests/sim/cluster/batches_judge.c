@@ -7,6 +7,7 @@
  *   too-many                No more tasks are launched than the batch allows at once.
  *   gang_is_whole           One command launches all members, and none runs on when another has not succeeded.
  *   eviction_is_no_failure  An evicted attempt uses up no retry.
+ *   requeued                With no_requeue, an index that has started is launched again only at its owner's request.
  *   unfinished              After healing every batch ends (batches_owner.c). */
 #include <string.h>
 
@@ -82,6 +83,10 @@ static void launch_note(struct cluster *c, const struct state *state, const stru
     if (!due) cluster_red(c, "too-early", "%s is launched, and has to wait", task->id);
     if (terms->max_running > 0 && live_count(c, state, of.batch->number) >= terms->max_running)
         cluster_red(c, "too-many", "%s is one task too many", task->id);
+    EACH_OF(earlier, c, of.batch->number) {
+        if (terms->no_requeue && of.batch->revision == 1 && earlier->place == of.place && earlier->started)
+            cluster_red(c, "requeued", "%s is launched, although %s has started", task->id, earlier->id);
+    }
     CHECK(all->count < ATTEMPTS_MAX);
     struct attempt *a = &all->items[all->count++];
     *a = (struct attempt){.batch = of.batch->number,

@@ -52,9 +52,14 @@ static void submit(struct cluster *c, uint64_t earlier, bool has_room) {
     terms.has_max_running = nemesis_one_in(c, 3) && kind > 0, terms.max_running = 2;
     terms.has_time_limit_ms = nemesis_one_in(c, 3), terms.time_limit_ms = 9000;
     terms.after = afters, terms.n_after = nemesis_one_in(c, 3) && earlier > 0;
+    /* Every other block of eight seeds has several users, and batches that are never requeued. */
+    static const char *const owners[] = {"ann", "bob", "cid"};
+    const bool shared = c->cfg.seed / 8 % 2 == 1;
+    char *owner = shared ? (char *)owners[nemesis_pick(c, 0, 2)] : NULL;
+    terms.has_no_requeue = terms.no_requeue = shared && terms.retries == 0;
     if (nemesis_may(c, "the owner submits %s of %s with priority %d", kinds[kind], spec.resources, terms.priority) &&
         has_room)
-        REQUEST(c, batch_put, .terms = &terms, .role = role);
+        REQUEST(c, batch_put, .terms = &terms, .role = role, .owner = owner);
 }
 
 static void lines_send(struct cluster *c, const struct batch *batch) {

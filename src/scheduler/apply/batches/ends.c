@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * A place follows its attempt. Only what the task itself has done counts as a failure: one that was evicted, cancelled
- * or lost waits again (invariant eviction_is_no_failure). One that asks to be requeued has evicted itself. */
+ * or lost waits again (invariant eviction_is_no_failure). One that asks to be requeued has evicted itself.
+ * With no_requeue, an evicted or lost attempt fails its place instead. */
 #include <string.h>
 
 #include "mesos/v1/mesos.pb-c.h"
@@ -166,7 +167,7 @@ static bool is_lost(const struct task *task) {
 
 static bool asks_requeue(const struct ending *e) {
     const struct task *task = e->task;
-    return e->end.of[END_REQUEUE].number && !task->evicted &&
+    return e->end.of[END_REQUEUE].number && !task->evicted && !e->batch->parsed->no_requeue &&
            (task->state == TASK_FAILED || task->state == TASK_KILLED);
 }
 
@@ -187,6 +188,20 @@ static bool has_retry(const struct batch *batch, struct batch_cell cell) {
     return failures < batch->parsed->retries && !batch->breaking;
 }
 
+/* Whether no_requeue makes the end of this attempt final. A cancelled batch starts nothing anyway. A dropped task has
+ * never started, but the rest of its gang may have. One failed member is enough, because gang_settle fails the rest. */
+static bool forbids_requeue(const struct ending *e) {
+    const struct batch *batch = e->batch;
+    if (!batch->parsed->no_requeue || batch->cancelled) return false;
+    return batch->parsed->gang ? batch->failed == 0 : e->task->state != TASK_DROPPED;
+}
+
+static uint32_t interruption_cause(const struct ending *e) {
+    const struct agent *agent = agent_get(e->a->state, e->task->agent);
+    const bool drained = agent && agent->evicted;
+    return e->task->evicted && !is_lost(e->task) && !drained ? CAUSE_PREEMPTED : CAUSE_NODE_FAILED;
+}
+
 static void place_fall(const struct ending *e, struct batch_cell cell) {
     struct batch *batch = e->batch;
     bool final = cell.attempts == BATCH_ATTEMPTS_MAX;
@@ -199,14 +214,18 @@ static void place_fall(const struct ending *e, struct batch_cell cell) {
         batch_cell_set(e->a->state, batch, e->place, cell);
         return;
     }
+    uint32_t cause = cause_of(e);
     if (is_at_fault(e, cell)) {
-        final = final || cause_of(e) == CAUSE_KILLED || !has_retry(batch, cell);
+        final = final || cause == CAUSE_KILLED || !has_retry(batch, cell);
         cell.failures++;
         batch->failures++;
         measures_add(e);
+    } else if (forbids_requeue(e)) {
+        final = true;
+        cause = interruption_cause(e);
     }
     cell.state = final ? PLACE_FAILED : PLACE_WAITING;
-    cell.cause = final ? cause_of(e) : CAUSE_NONE;
+    cell.cause = final ? cause : CAUSE_NONE;
     if (final) note_add(e, cell.attempts, cell.cause);
     batch_cell_set(e->a->state, batch, e->place, cell);
     if (batch->parsed->gang) gang_break(e->a, batch);

@@ -2,6 +2,7 @@
  * The list of batches, and one batch. */
 #include <stdlib.h>
 
+#include "scheduler/state/quota.h"
 #include "services/body/batch.h"
 #include "services/body/conceal.h"
 #include "scheduler/reader/batches/tasks.h"
@@ -63,6 +64,9 @@ void batch_brief_write(struct json_writer *w, const struct state *state, const s
     member_u64(w, "failed", batch->failed);
     spec_command_write(w, terms->spec);
     json_key(w, "priority"), json_i64(w, terms->priority);
+    if (terms->no_requeue) member_bool(w, "no_requeue", true);
+    if (state_config(state)->level >= CPU_BINDING_LEVEL)
+        member_bool(w, "cpu_binding", role_binds_cpus(state, batch_role(state, batch)));
     member_u64(w, "revision", batch->revision);
     if (batch_phase(batch) == BATCH_RECEIVING) member_u64(w, "received", batch->received);
     if (batch->broken_by) member_u64(w, "broken_by", batch->broken_by);

@@ -16,7 +16,8 @@
 struct places { /* what the rows of one answer share */
     const struct state *state;
     const struct batch *batch;
-    bool owned; /* the caller may read lines and output */
+    bool owned; /* the caller may read lines and messages */
+    bool reads_output;
     size_t note_count;
     const struct batch_note *notes[BATCH_FAILURE_NOTES]; /* of failures, by place */
 };
@@ -30,6 +31,7 @@ static void places_init(struct places *p, const struct view *view, const struct 
     p->state = view->state;
     p->batch = batch;
     p->owned = caller_owns_framework(view->caller, state_framework(view->state, batch->framework));
+    p->reads_output = caller_reads_logs(view->caller, state_framework(view->state, batch->framework));
     p->note_count = 0;
     for (const struct batch_note *n = NULL;
          p->note_count < BATCH_FAILURE_NOTES && (n = batch_note_after(p->state, batch, n));) {
@@ -68,7 +70,8 @@ static void output_write(struct json_writer *w, struct bytes output) {
 static const char *cause_code(uint32_t cause) {
     static const char *const codes[] = {TASK_CAUSE_OUT_OF_MEMORY, TASK_CAUSE_OUT_OF_DISK, TASK_CAUSE_TIME_LIMIT,
                                         TASK_CAUSE_NOT_STARTED,   TASK_CAUSE_KILLED,      TASK_CAUSE_LOST,
-                                        TASK_CAUSE_GANG_FAILED,   TASK_CAUSE_UNKNOWN,     TASK_CAUSE_CANCELLED};
+                                        TASK_CAUSE_GANG_FAILED,   TASK_CAUSE_UNKNOWN,     TASK_CAUSE_CANCELLED,
+                                        TASK_CAUSE_LOST,          TASK_CAUSE_PREEMPTED};
     _Static_assert(ARRAY_SIZE(codes) == BATCH_CAUSES - CAUSE_MEMORY, "one code for each named cause, in its order");
     if (cause < CAUSE_SIGNAL) return TASK_CAUSE_EXIT_STATUS;
     if (cause < CAUSE_MEMORY) return TASK_CAUSE_SIGNAL;
@@ -103,7 +106,7 @@ static void task_members_write(struct json_writer *w, const struct places *p, ui
     if (task && task_state_terminal(task->state)) member_u64(w, "ended_wall_ms", task->changed_wall_ms);
     if (note) member_u64(w, "failed_wall_ms", note->wall_ms);
     if (note && p->owned) member_string(w, "message", note->message);
-    if (note && p->owned) output_write(w, note->output);
+    if (note && p->reads_output) output_write(w, note->output);
 }
 
 static void task_write(struct json_writer *w, const struct places *p, uint32_t place) {
