@@ -53,7 +53,7 @@ struct container_texts {
 struct container_request {
     const char *image;
     bool docker; /* the command follows the rules of `docker run` */
-    bool force_pull, privileged, read_only, unconfined, no_new_privs;
+    bool force_pull, privileged, read_only, unconfined, no_apparmor, no_new_privs;
     const char *network; /* NULL: the host's */
     const char *hostname, *user, *working_dir, *entrypoint;
     bool capabilities_set;                /* a plain command keeps all capabilities otherwise */

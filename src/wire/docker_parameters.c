@@ -369,7 +369,10 @@ static const char *read_security(struct container_request *r, char *value) {
     if (!strcmp(name, "no-new-privileges")) return switch_read(setting, &r->no_new_privs);
     if (!strcmp(name, "seccomp") && is_among(setting, "|unconfined|builtin|"))
         return r->unconfined = *setting == 'u', NULL;
-    if (!strcmp(name, "apparmor") && !strcmp(setting, "unconfined")) return NULL;
+    if (!strcmp(name, "apparmor") && !strcmp(setting, "unconfined")) {
+        r->no_apparmor = true;
+        return NULL;
+    }
     if (!strcmp(name, "label") && !strcmp(setting, "disable")) return NULL;
     return "must be no-new-privileges, seccomp=unconfined, apparmor=unconfined or label=disable: profiles are not "
            "loaded";

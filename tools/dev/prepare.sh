@@ -34,7 +34,8 @@ postgres) [ "$(id -u)" != 0 ] || python3 -B tests/lib/postgres.py >/dev/null ;;
 kernels)
     PYTHONPATH=tests/kernels:tests/lib /usr/bin/python3 -B -c \
         'import stage, test_nfs, uml.kit, uml.nfs; [uml.kit.kit(*one.PACKAGES) for one in (stage, test_nfs, uml.nfs)]'
-    PYTHONPATH=tests/kernels /usr/bin/python3 -B -c 'from uml import kit; kit.kit(); list(map(kit.kernel, kit.KERNELS))'
+    PYTHONPATH=tests/kernels /usr/bin/python3 -B -c \
+        'from uml import kit; kit.kit(); kit.kit("apparmor"); list(map(kit.kernel, kit.KERNELS))'
     ;;
 firewalls) [ "$(id -u)" != 0 ] || of_containers 'import host_firewalls; host_firewalls.root_make()' ;;
 shop-images) [ "$(id -u)" != 0 ] || bash tools/dev/shop.sh --images >/dev/null ;;

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/prepare/apparmor.h"
 #include "agent/prepare/gpu_files.h"
 #include "agent/prepare/image_defaults.h"
 #include "agent/prepare/image_stack.h"
@@ -217,6 +218,8 @@ static int sandbox_close(const char *sandbox, struct err *err) {
 int bundle_make(const struct job *job, json_t *process, const json_t *writable, const struct mounts *mounts,
                 struct err *err) {
     json_t *list = system_mounts(job);
+    const char *profile = apparmor_profile_for(&job->request);
+    if (profile) (void)json_object_set_new(process, "apparmorProfile", json_string(profile));
     if (chdir(bundle_path(job)) != 0) return err_sys(err, errno, "entering the bundle");
     if (job->order->docker_process) docker_files_add();
     groups_add(job, list);

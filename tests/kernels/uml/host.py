@@ -44,6 +44,10 @@ class Host:
         cpus = sorted(os.sched_getaffinity(0))
         self._command[:0] = ["taskset", "--cpu-list", str(cpus[index % len(cpus)])]
 
+    def add_kernel_parameters(self, *parameters: str) -> None:
+        """They apply from the next boot."""
+        self._command += parameters
+
     # ---- commands ----
 
     def attempt(self, script: str, timeout: float = 120) -> tuple[int, str]:
