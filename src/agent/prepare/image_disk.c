@@ -134,7 +134,7 @@ static int layout_prepare(const struct pull *p, json_t *manifest, struct err *er
 static int build_copy(struct pull *p, const char *source, json_t *manifest, struct err *err) {
     char arrived[IMAGE_DIGEST_TEXT], after[IMAGE_DIGEST_TEXT];
     int rc = layout_prepare(p, manifest, err);
-    if (rc == 0) rc = pull_copy(p, source, false, arrived, err);
+    if (rc == 0) rc = pull_copy(p, source, COPY_CONVERTED, arrived, err);
     if (rc == 0 && strcmp(arrived, p->digest) != 0) { /* It was converted, or chosen from an index, or replaced. */
         rc = pull_inspect(p, source, &manifest, after, err);
         p->repaired = rc == 0 && strcmp(after, p->digest) != 0;

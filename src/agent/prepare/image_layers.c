@@ -68,7 +68,7 @@ void layers_find_stored(const struct pull *p, const json_t *blobs, struct stack 
     *ret = (struct stack){0};
     if (plan_make(p, blobs, &plan, NULL) != 0) return;
     for (size_t i = 0; i < plan.count; i++) {
-        if (json_array_size(plan.layers[i].blobs) != 1 || !cache_use(&p->cache, plan.layers[i].key)) return;
+        if (json_array_size(plan.layers[i].blobs) != 1 || !stack_entry_use(&p->cache, plan.layers[i].key)) return;
         ret->layers[ret->count++] = plan.layers[i].key;
     }
 }
@@ -120,7 +120,7 @@ static int layer_make(struct pull *p, const struct plan *plan, const struct laye
 static bool layer_find(const struct pull *p, struct plan *plan) {
     const struct layer *layer = &plan->layers[plan->ready.count];
     const char *entry = text_of("../%s", layer->key);
-    if (!cache_use(&p->cache, layer->key)) return false;
+    if (!stack_entry_use(&p->cache, layer->key)) return false;
     if (blobs_keep(p, layer->blobs, entry)) (void)cache_size_save(&p->cache, layer->key, true, NULL);
     plan->ready.layers[plan->ready.count++] = entry;
     return true;
@@ -258,12 +258,12 @@ int layers_unpack(struct pull *p, const char *digest, struct err *err) {
     const json_t *blobs = json_object_get(manifest, "layers");
     const char *scoped = p->job->order->image_scope ? pull_key(p, digest) : NULL;
     p->entry = text_of("%s", scoped ? SHA256Data((const uint8_t *)scoped, strlen(scoped), hex) : DIGEST_HEX(digest));
-    if (cache_use(&p->cache, p->entry)) /* without a stack */
+    if (stack_entry_use(&p->cache, p->entry)) /* without a stack */
         return blobs_keep(p, blobs, text_of("../%s", p->entry)) ? cache_size_save(&p->cache, p->entry, true, err) : 0;
     p->entry = text_of("%c%s", STACK_OF_IMAGE, p->entry);
     if (stack_use(&p->cache, p->entry)) return 0;
     if (p->repository) blobs_hold(blobs);
-    rc = image_make(p, manifest, strcmp(digest, p->pin ? p->pin : p->digest) != 0, err);
+    rc = image_make(p, manifest, !p->verbatim && strcmp(digest, p->pin ? p->pin : p->digest) != 0, err);
     p->repaired = rc && rc != ERR_LIMIT && blobs_repair(p, blobs);
     return rc;
 }

@@ -37,6 +37,11 @@ static const char *tls_flag(const struct pull *p) {
     return on_loopback(p->job->request.image) ? "--tls-verify=false" : NULL;
 }
 
+/* After a 429, skopeo waits for up to minutes, and says so only in its debug log. */
+static const char *log_flag(const struct pull *p) {
+    return p->repository ? "--debug" : "--debug=false";
+}
+
 int pull_size_check(struct pull *p, struct err *err) {
     uint64_t begun_ms = clock_mono_ms(), bytes = cache_measure(&p->cache, p->tmp), now_ms = clock_mono_ms();
     if (bytes != p->bytes) p->grown_ms = now_ms;
@@ -52,8 +57,11 @@ static int on_tick(void *ctx, struct err *err) {
     bool due = clock_mono_ms() >= p->measure_ms;
     int rc = due ? pull_size_check(p, err) : 0;
     if (rc) return rc;
-    job_progress(p->job,
-                 text_of("%s the image %.150s: %.1f MB", p->doing, p->job->request.image, (double)p->bytes / MEGABYTE));
+    if (strcasestr(p->tool_line, "too many requests"))
+        job_progress(p->job, text_of("Waiting to retry: %s", pull_limit_text(p->job)));
+    else
+        job_progress(p->job, text_of("%s the image %.150s: %.1f MB", p->doing, p->job->request.image,
+                                     (double)p->bytes / MEGABYTE));
     if (due && clock_mono_ms() >= p->grown_ms + STALL_SECONDS * UINT64_C(1000))
         return err_set(err, ERR_TIMEOUT, "no data received for %d s", STALL_SECONDS);
     rc = pull_download_space_require(p, tls_flag(p), err);
@@ -65,12 +73,14 @@ int pull_tool(struct pull *p, const char *doing, const char *output, struct tool
     if (tool.output < 0) return err_sys(err, errno, "creating %s", output);
     tool.tick = on_tick;
     tool.tick_ctx = p;
+    tool.ret_line = p->tool_line;
     tool.seconds = TOOL_SECONDS_LONG;
     p->doing = doing;
     p->grown_ms = clock_mono_ms();
     job_progress(p->job, text_of("%s the image %s", doing, p->job->request.image));
     int rc = tool_run(&tool, err);
     (void)close(tool.output);
+    *p->tool_line = '\0';
     return rc ? rc : on_tick(p, err);
 }
 
@@ -78,7 +88,7 @@ int pull_step(struct pull *p, const char *doing, const char *output, const char 
     return pull_tool(p, doing, output, (struct tool){.argv = argv, .env = p->skopeo_env}, err);
 }
 
-int pull_copy(struct pull *p, const char *source, bool as_it_is, char ret[IMAGE_DIGEST_TEXT], struct err *err) {
+int pull_copy(struct pull *p, const char *source, enum copy_mode mode, char ret[IMAGE_DIGEST_TEXT], struct err *err) {
     const char *argv[16] = {"skopeo",
                             "--tmpdir=.",
                             "copy",
@@ -90,10 +100,10 @@ int pull_copy(struct pull *p, const char *source, bool as_it_is, char ret[IMAGE_
     while (*next)
         next++;
     if (on_loopback(p->job->request.image)) *next++ = "--src-tls-verify=false";
-    if (as_it_is) {
-        *next++ = "--preserve-digests";
-        *next++ = "--multi-arch=index-only";
-    }
+    *next++ = log_flag(p);
+    p->verbatim = mode != COPY_CONVERTED;
+    if (p->verbatim) *next++ = "--preserve-digests";
+    if (mode == COPY_TOP_LEVEL) *next++ = "--multi-arch=index-only";
     *next++ = source;
     *next = PULL_SOURCE;
     p->unsized_source = source;
@@ -108,7 +118,8 @@ int pull_copy(struct pull *p, const char *source, bool as_it_is, char ret[IMAGE_
 int pull_inspect(struct pull *p, const char *source, json_t **ret, char ret_digest[IMAGE_DIGEST_TEXT],
                  struct err *err) {
     const char *tls = tls_flag(p);
-    int rc = pull_step(p, "Looking up", "manifest", ARGV("skopeo", "--tmpdir=.", "inspect", "--raw", source, tls), err);
+    int rc = pull_step(p, "Looking up", "manifest",
+                       ARGV("skopeo", "--tmpdir=.", "inspect", "--raw", log_flag(p), source, tls), err);
     if (rc == 0) rc = pull_manifest_load("manifest", ret, err);
     return rc ? rc : pull_digest_of("manifest", ret_digest, err);
 }
@@ -202,6 +213,11 @@ const char *pull_registry(const struct job *job) {
     const char *first = text_of("%.*s", (int)strcspn(image, "/"), image);
     bool is_host = strchr(image, '/') && (strpbrk(first, ".:") || !strcmp(first, "localhost"));
     return is_host ? first : "docker.io";
+}
+
+const char *pull_limit_text(const struct job *job) {
+    return text_of("the pull rate limit of %.60s was reached (HTTP 429, too many requests); %s", pull_registry(job),
+                   job->order->image_scope ? "try later, or use a mirror" : "try later, or log in with x-pull-secret");
 }
 
 const char *pull_mark_path(const struct pull *p, const char *entry, const char *mark) {

@@ -43,15 +43,17 @@ struct pull {
 
     char digest[IMAGE_DIGEST_TEXT]; /* that the name has at its source, which may be an index's; "": not known */
     const char *entry;              /* its key in the store, after the digest of the manifest that has really arrived */
+    bool verbatim;                  /* the layout has the manifest and the configuration as the source has them */
     bool repaired;                  /* the attempt has failed for a reason that is now gone */
     bool rejected_by_agent;         /* the agent has found that a pushed image cannot fit */
 
     char *skopeo_env[5]; /* ends with NULL; no other tool gets these variables */
 
     const char *doing;
-    const char *unsized_source;    /* what is being downloaded, until its size has been looked up; or NULL */
-    uint64_t bytes;                /* in its directory */
-    uint64_t grown_ms, measure_ms; /* monotonic: when that has last changed, and when it is measured next */
+    char tool_line[TOOL_LINE_BYTES]; /* the last one that the running tool has logged */
+    const char *unsized_source;      /* what is being downloaded, until its size has been looked up; or NULL */
+    uint64_t bytes;                  /* in its directory */
+    uint64_t grown_ms, measure_ms;   /* monotonic: when that has last changed, and when it is measured next */
 };
 
 /* ---- image_registry.c, image_disk.c and image_pushed.c: each uses an entry, and sets `entry` ---- */
@@ -96,9 +98,13 @@ int pull_step(struct pull *p, const char *doing, const char *output, const char 
 int pull_tool(struct pull *p, const char *doing, const char *output, struct tool tool, struct err *err);
 /* Measures the pull's directory now. ERR_LIMIT: it has more than the store may hold. */
 int pull_size_check(struct pull *p, struct err *err);
-/* Copies an image into the layout, and returns the digest of its manifest there. With `as_it_is`, nothing is converted,
- * and of an index only the index is copied. So the digest is the one that the source has. */
-int pull_copy(struct pull *p, const char *source, bool as_it_is, char ret[IMAGE_DIGEST_TEXT], struct err *err);
+enum copy_mode {
+    COPY_CONVERTED, /* the image for this processor, in OCI format */
+    COPY_VERBATIM,  /* the same in the source's format */
+    COPY_TOP_LEVEL, /* verbatim, but of an index only the index, so the digest is the one that the source has */
+};
+/* Copies an image into the layout, and returns the digest of its manifest there. */
+int pull_copy(struct pull *p, const char *source, enum copy_mode mode, char ret[IMAGE_DIGEST_TEXT], struct err *err);
 /* Gets only the manifest or index, and its digest. */
 int pull_inspect(struct pull *p, const char *source, json_t **ret, char ret_digest[IMAGE_DIGEST_TEXT], struct err *err);
 
@@ -127,6 +133,8 @@ bool pull_name_use(struct pull *p, const char *key, uint64_t since_ms);
 int pull_name_set(const struct pull *p, const char *key, uint64_t confirmed_ms, struct err *err);
 /* Returns the host name of the image's registry, with its port. */
 const char *pull_registry(const struct job *job);
+/* Returns a sentence that names the registry's rate limit and the remedy. */
+const char *pull_limit_text(const struct job *job);
 /* Returns the path of an entry's mark in the store. */
 const char *pull_mark_path(const struct pull *p, const char *entry, const char *mark);
 /* Returns the key of a name in the scope of the pull. */

@@ -142,10 +142,8 @@ static int layout_fill(const struct pull *p, const char **ret_digest, json_t **r
 /* The layers are checked as they are unpacked, so they are read again only if that has failed. */
 static int unpack(struct pull *p, const char *digest, const json_t *manifest, struct err *err) {
     const json_t *layers = json_object_get(manifest, "layers");
-    const char *pin = p->pin;
-    p->pin = digest; /* Nothing was converted, so the entry keeps the configuration with its HEALTHCHECK. */
+    p->verbatim = true; /* The entry keeps the configuration with its HEALTHCHECK. */
     int rc = layers_unpack(p, digest, err);
-    p->pin = pin;
     for (size_t i = 0; rc && rc != ERR_LIMIT && i < json_array_size(layers); i++)
         p->repaired |= blob_check(p, digest_of(json_array_get(layers, i)), NULL) == ERR_NOT_FOUND;
     return rc;

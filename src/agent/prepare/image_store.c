@@ -70,6 +70,7 @@ static int attempt(void *ctx, struct failure *ret_failure, struct err *err) {
     if (rc && disk_room_lacked(err)) return rc; /* The next task may find room. */
     if (rc) {
         ret_failure->kind = p->repaired ? FAILURE_PASSING : p->repository ? registry_failure(err) : FAILURE_LASTING;
+        if (ret_failure->kind == FAILURE_THROTTLED) return err_wrap(err, "%s", pull_limit_text(p->job));
         return rc;
     }
     uint64_t now_ms = clock_wall_ms();

@@ -44,11 +44,12 @@ static _Noreturn void child_run(const struct tool *tool, int errors) {
     _exit(tool->run ? 1 : TOOL_MISSING);
 }
 
-static int child_watch(const struct tool *tool, pid_t pid, struct err *err) {
+static int child_watch(const struct tool *tool, pid_t pid, int errors, struct err *err) {
     struct pollfd child = {.fd = (int)syscall(SYS_pidfd_open, pid, 0), .events = POLLIN};
     if (child.fd < 0) return err_sys(err, errno, "watching %s", tool->argv[0]);
     int rc = 0;
     for (unsigned seconds = 1; rc == 0 && poll(&child, 1, 1000) <= 0; seconds++) {
+        if (tool->ret_line) last_line_read(errors, tool->ret_line, TOOL_LINE_BYTES);
         if (seconds >= (tool->seconds ? tool->seconds : TOOL_SECONDS))
             rc = err_set(err, ERR_TIMEOUT, "%s timed out after %u s", tool->argv[0], seconds);
         else if (tool->tick)
@@ -60,7 +61,7 @@ static int child_watch(const struct tool *tool, pid_t pid, struct err *err) {
 
 static int child_wait(const struct tool *tool, pid_t pid, int errors, struct err *err) {
     char line[sizeof err->text];
-    int status = 0, rc = child_watch(tool, pid, err);
+    int status = 0, rc = child_watch(tool, pid, errors, err);
     if (rc && kill(-pid, SIGKILL) != 0) (void)kill(pid, SIGKILL);
     if (waitpid(pid, &status, 0) != pid) return err_sys(err, errno, "waiting for %s", tool->argv[0]);
     if (tool->ret_status && WIFEXITED(status)) *tool->ret_status = WEXITSTATUS(status);

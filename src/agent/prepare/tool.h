@@ -6,6 +6,7 @@
 #include "base/err.h"
 
 #define TOOL_MISSING      127 /* the exit status if the program cannot be run */
+#define TOOL_LINE_BYTES   256
 #define TOOL_SECONDS      120
 #define TOOL_SECONDS_LONG (6 * 3600) /* for downloads, which have a limit on stalls too */
 
@@ -17,6 +18,7 @@ struct tool {
     int input, output; /* 0: it inherits ours */
     unsigned seconds;  /* 0: TOOL_SECONDS */
     int *ret_status;   /* gets its exit status, if it exits; may be NULL */
+    char *ret_line;    /* gets the last line of its stderr before each tick, in TOOL_LINE_BYTES; may be NULL */
     char *const *env;  /* additional NAME=VALUE entries, ending with NULL; may be NULL */
 };
 

@@ -2,6 +2,7 @@
 #include "cli/compose/image_choice.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -13,6 +14,7 @@
 #include "cli/term/interrupt.h"
 #include "cli/term/plain.h"
 
+#define PROGRESS_MS    3000
 #define PARALLEL_PULLS 4
 #define PAUSE_FIRST_MS 30
 #define PAUSE_MAX_MS   1000
@@ -159,12 +161,24 @@ static void success_share(struct image_choice *all, size_t count, const struct i
     }
 }
 
+/* Prints what a slow pull is doing or waiting for, such as a registry's rate limit. */
+static void progress_print(struct image_choice *choice, const char *message) {
+    uint64_t now_ms = clock_mono_ms();
+    if (!choice->next_progress_ms) choice->next_progress_ms = now_ms + PROGRESS_MS;
+    if (now_ms < choice->next_progress_ms || !message || !*message) return;
+    if (choice->progress && !strcmp(choice->progress, message)) return;
+    choice->progress = message;
+    choice->next_progress_ms = now_ms + PROGRESS_MS;
+    fprintf(stderr, "%s: %s\n", choice->image.service->name, message);
+}
+
 static int pull_poll(struct service_client *c, struct image_choice *all, size_t count, struct image_choice *choice,
-                     uint32_t attempt) {
+                     uint32_t attempt, bool quiet) {
     Conclave__Images__Pull status = {.state = STATUS(SKIPPED), .message = (char *)choice->obstacle};
     int rc = choice->obstacle ? 0 : pull_request(c, choice, attempt, false, &status);
     if (rc) return err_wrap(&c->err, "%s", choice->image.service->name);
     choice->failure = status.message;
+    if (status.state == STATUS(PULLING) && !quiet) progress_print(choice, status.message);
     if (status.state == STATUS(READY)) success_share(all, count, choice, status.digest);
     if (status.state == STATUS(SKIPPED)) choice->pull = PULL_SKIPPED;
     if (status.state == STATUS(FAILED)) choice->pull = choice->pull == PULL_CACHED ? PULL_WANTED : PULL_FAILED;
@@ -181,7 +195,7 @@ int image_choices_pull(struct service_client *c, struct image_choice *all, size_
         size_t running = 0;
         for (struct image_choice *choice = all; choice < all + count && running < PARALLEL_PULLS; choice++) {
             if (!is_pending(choice) || must_wait(all, choice)) continue;
-            int rc = pull_poll(c, all, count, choice, attempt);
+            int rc = pull_poll(c, all, count, choice, attempt, quiet);
             if (rc) return rc;
             running += is_pending(choice);
         }

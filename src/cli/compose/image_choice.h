@@ -16,7 +16,9 @@ struct image_choice {
     bool is_deployed;     /* the service already has this digest of `name` */
     const char *obstacle; /* why the masters cannot pull or pin images, or NULL */
     enum { PULL_NONE, PULL_CACHED, PULL_WANTED, PULL_DONE, PULL_FAILED, PULL_SKIPPED } pull;
-    const char *failure; /* for the last two states */
+    const char *failure;       /* for the last two states */
+    const char *progress;      /* the last line that was printed, or NULL */
+    uint64_t next_progress_ms; /* monotonic */
 };
 
 /* Returns an array in the client's arena. */
