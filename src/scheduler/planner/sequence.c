@@ -6,13 +6,13 @@
 #include "base/check.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/state/services/cold_start.h"
+#include "services/spec/proxy_labels.h"
 
 #define REPORT_MS     2000  /* for an agent that has returned to report what it has lost */
 #define COLD_GAP_MS   10000 /* without a slot that asks; the next one then belongs to another cold start */
 #define COLD_CHAIN    5     /* so many services in a row may each use up their wait */
 #define KILL_SLACK_MS 10000 /* beyond its grace, a copy on a silent machine is not awaited */
 #define LOOKED_SLOTS  1000
-#define PROXY_POLL_S  8 /* By default, Traefik polls every 5 s and may delay a new configuration by 2 s. */
 
 /* ---- a cold start ---- */
 

@@ -11,6 +11,7 @@
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/services/setup_steps.h"
 #include "scheduler/state/volumes/replicas.h"
+#include "scheduler/state/services/sticky.h"
 #include "services/spec/exposed_ports.h"
 #include "wire/health/services.h"
 
@@ -158,7 +159,7 @@ static void member_review(struct review *r, const struct version *version) {
     } else if (!copies_review(r, s, wanted) || s->phase != SERVICE_STEADY) {
         /* The pull and the start of a rolling update have deadlines of their own, which give a better reason. */
         uint64_t pauses_ms = deployment_settle_ms_max(rollout->monitor_ms) + rollout->delay_ms +
-                             wanted->policy.drain_ms + wanted->policy.stop_grace_ms;
+                             version_drain_ms(r->state, wanted) + wanted->policy.stop_grace_ms;
         await(r, s, (s->phase == SERVICE_STEADY ? 1 : 3) * rollout->deadline_ms + pauses_ms);
     }
 }

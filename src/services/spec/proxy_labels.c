@@ -81,6 +81,31 @@ bool spec_is_proxied(const Spec *spec) {
     return proxy_label_next(spec, &(size_t){0}, &label);
 }
 
+/* The spellings are those of Go's ParseBool. */
+static bool is_true(const char *value) {
+    return is_word(value, "true") || is_word(value, "t") || is_word(value, "1");
+}
+
+bool proxy_label_is_sticky(const struct proxy_label *label) {
+    const char *rest = label->setting;
+    if (label->kind != PROXY_SERVICE || !word_take(&rest, "loadbalancer")) return false;
+    if (is_word(rest, "strategy")) return is_word(label->value, "hrw");
+    if (!word_take(&rest, "sticky")) return false;
+    return is_word(rest, "cookie") ? is_true(label->value) : word_take(&rest, "cookie");
+}
+
+bool spec_is_sticky(const Spec *spec) {
+    const Conclave__Services__Pair *pair;
+    struct proxy_label label;
+    bool sticky = false;
+    for (size_t at = 0; !sticky && proxy_label_next(spec, &at, &label);)
+        sticky = proxy_label_is_sticky(&label);
+    for (size_t i = 0; sticky && (pair = proxy_pair_at(spec, i)); i++)
+        if (is_word(pair->key, "traefik.docker.lbswarm") || is_word(pair->key, "traefik.swarm.lbswarm"))
+            return !is_true(pair->value);
+    return sticky;
+}
+
 /* Whether the last part of an image's name or of a path is that, whatever its tag or its digest. */
 static bool is_called_traefik(const char *text) {
     const char *name = text && strrchr(text, '/') ? strrchr(text, '/') + 1 : text;

@@ -11,6 +11,7 @@
 #include "services/spec/proxy_tokens.h"
 
 #define PROXY_RULES_LEVEL 3 /* From this feature level on, apply finds all host names that Traefik finds. */
+#define PROXY_POLL_S      8 /* By default, Traefik polls every 5 s and may delay a new configuration by 2 s. */
 
 enum proxy_kind { PROXY_ROUTER, PROXY_SERVICE, PROXY_MIDDLEWARE };
 
@@ -30,6 +31,10 @@ bool proxy_label_next(const Conclave__Services__Spec *spec, size_t *at, struct p
 const char *proxy_kind_name(enum proxy_kind kind); /* "routers" */
 /* Whether the service is on a network and has such labels. */
 bool spec_is_proxied(const Conclave__Services__Spec *spec);
+/* Whether the label makes a load balancer keep each client on one server: by a cookie, or by its address. */
+bool proxy_label_is_sticky(const struct proxy_label *label);
+/* Whether the service has such a label, and does not ask for its virtual address with `lbswarm`. */
+bool spec_is_sticky(const Conclave__Services__Spec *spec);
 /* Whether the service is the proxy itself: it, its image or its program is called traefik, or it names our route. */
 bool spec_runs_proxy(const Conclave__Services__Spec *spec);
 

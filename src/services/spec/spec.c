@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/lease.h"
 #include "base/number.h"
+#include "services/spec/proxy_labels.h"
 #include "services/spec/spec_app.h"
 #include "services/spec/spec_failover.h"
 #include "services/spec/spec_networks.h"
@@ -132,6 +133,7 @@ static void process_read(struct reading *r, const Conclave__Services__Spec *spec
     ret->stop_grace_ms = time_read(r, "stop_grace_period", OR_DEFAULT(spec, stop_grace_ms, 10000), 0);
     uint64_t drain_ms = spec->n_port_names ? 10000 : spec->n_networks && !spec->schedule ? NETWORK_DRAIN_MS : 0;
     ret->drain_ms = time_read(r, "x-drain", OR_DEFAULT(spec, drain_ms, drain_ms), 0);
+    ret->sticky = r->rc == 0 && spec_is_sticky(spec);
 }
 
 static bool path_valid(const char *path) {

@@ -81,6 +81,7 @@ struct policy {
     uint32_t mount_count;
     bool writes; /* one of them */
     bool hosts;  /* the volumes of services that share its network decide where it runs */
+    bool sticky; /* spec_is_sticky */
     bool counts; /* a rule of placement depends on where the other copies are */
     bool roams;  /* a constraint asks for a region or a machine, so copies may run outside the masters' region */
 };

@@ -11,6 +11,7 @@
 #include "scheduler/state/services/displaced.h"
 #include "scheduler/state/services/positions.h"
 #include "scheduler/state/services/slot_phase.h"
+#include "scheduler/state/services/sticky.h"
 #include "wire/container_values.h"
 
 static uint64_t now_of(const struct apply *a) {
@@ -23,7 +24,7 @@ static uint64_t now_of(const struct apply *a) {
 static void copy_leave(const struct apply *a, uint64_t task, uint64_t version, bool gently, uint64_t *stop_ms) {
     if (!task) return;
     bool drains = gently && copy_ready(a->state, task, version);
-    uint64_t at = time_add(now_of(a), drains ? state_version(a->state, version)->policy.drain_ms : 0);
+    uint64_t at = time_add(now_of(a), drains ? version_drain_ms(a->state, state_version(a->state, version)) : 0);
     if (!*stop_ms || at < *stop_ms) *stop_ms = at;
 }
 
@@ -187,7 +188,7 @@ static bool displacement_apply(struct apply *a, const struct service *service, c
                                const char *detail) {
     uint64_t waiting;
     if (!number_parse(detail, strlen(detail), UINT64_MAX, &waiting)) return false;
-    if (!slot_lacks_copy(a->state, state_slot(a->state, waiting)) || !slot_may_be_displaced(a->state, found))
+    if (!slot_awaits_room(a->state, state_slot(a->state, waiting)) || !slot_may_be_displaced(a->state, found))
         return false;
     struct slot *slot = slot_change(a->state, found->number);
     slot_move(a, service, slot);

@@ -12,6 +12,7 @@
 #include "scheduler/reader/proxy/handover.h"
 #include "scheduler/reader/proxy/routing.h"
 #include "scheduler/state/networks.h"
+#include "scheduler/state/services/sticky.h"
 #include "services/proxy/backends.h"
 #include "wire/overlay/netview.h"
 
@@ -20,7 +21,7 @@
 #define VALUE_BYTES (4u << 20)
 #define STEP        "\001" /* between the parts of a path; it sorts before all that a part may have */
 #define SERVER      "loadbalancer.server."
-#define SERVERS     "loadbalancer.servers[0]."
+#define SERVERS     "loadbalancer.servers"
 
 struct setting {
     const char *path;
@@ -43,6 +44,9 @@ struct settings {
     bool others_overflow;
     const struct site *site; /* whose labels are being read */
     const struct proxy_object *object;
+    uint32_t copies[NETVIEW_COPIES_MAX]; /* the addresses of the site's copies, if it has sticky sessions */
+    size_t copy_count;
+    bool lists_copies; /* for the object, instead of the virtual address */
 };
 
 /* ---- from labels to settings ---- */
@@ -69,9 +73,19 @@ static void setting_add(struct settings *s, const char *setting, const char *val
     s->count++;
 }
 
+static size_t server_count(const struct settings *s) {
+    return s->lists_copies ? s->copy_count : 1;
+}
+
+/* Labels may add servers[1] and so on, so further copies get indexes that no label can have. */
+static void server_setting_add(struct settings *s, size_t server, const char *setting, const char *value) {
+    char path[TEXT_BYTES];
+    (void)snprintf(path, sizeof path, SERVERS "[%s%zu].%s", server ? "copy" : "", server, setting);
+    setting_add(s, path, value, NULL);
+}
+
 static void label_add(struct settings *s, const struct proxy_setting *setting) {
     const char *path = setting->label.setting, *value = setting->label.value;
-    char moved[TEXT_BYTES];
     if (proxy_is_reference(setting->field) || proxy_is_address(setting->field)) {
         routing_value_print(&s->routing, s->site, setting, &s->text);
         value = text_take(s);
@@ -80,8 +94,9 @@ static void label_add(struct settings *s, const struct proxy_setting *setting) {
         value = site_entry_points(s->site, s->object);
     if (proxy_setting_begins(setting, SERVER)) {
         if (!strcasecmp(path, SERVER "port") || !strcasecmp(path, SERVER "scheme")) return;
-        (void)snprintf(moved, sizeof moved, SERVERS "%s", path + strlen(SERVER));
-        path = moved;
+        for (size_t i = 0; i < server_count(s); i++)
+            server_setting_add(s, i, path + strlen(SERVER), value);
+        return;
     }
     setting_add(s, path, value, setting->field->is_list ? setting->field : NULL);
 }
@@ -96,10 +111,34 @@ static void server_add(struct settings *s) {
     if (http && checks && !s->site->set.other_roles && routing_is_shared(&s->routing))
         setting_add(s, "loadbalancer.healthcheck.followredirects", "false", NULL);
     if (proxy_object_value(s->object, SERVER "url")) return;
-    uint32_t address = service_address(s->state, spec->stack, s->site->user.name);
-    if (http) (void)buf_printf(&s->text, "%s://", scheme && *scheme ? scheme : "http");
-    (void)buf_printf(&s->text, IPV4_FORMAT ":%u", IPV4_PARTS(address), proxy_backend_port(spec, s->object));
-    setting_add(s, http ? SERVERS "url" : SERVERS "address", text_take(s), NULL);
+    for (size_t i = 0; i < server_count(s); i++) {
+        uint32_t address = s->lists_copies ? s->copies[i] : service_address(s->state, spec->stack, s->site->user.name);
+        if (http) (void)buf_printf(&s->text, "%s://", scheme && *scheme ? scheme : "http");
+        (void)buf_printf(&s->text, IPV4_FORMAT ":%u", IPV4_PARTS(address), proxy_backend_port(spec, s->object));
+        server_setting_add(s, i, http ? "url" : "address", text_take(s));
+    }
+}
+
+/* ---- sticky sessions ---- */
+
+/* The proxy cannot tell whether an unreachable copy still serves, so such a copy is omitted. Without any copy the proxy
+ * gets the virtual address. The proxy's machine has routes only to the copies of versions with labels. */
+static void copies_find(struct settings *s, const struct service *service) {
+    s->copy_count = 0;
+    if (!version_is_sticky(s->state, state_version(s->state, service->version))) return;
+    for (const struct slot *slot = NULL;
+         s->copy_count < NETVIEW_COPIES_MAX && (slot = service_slot_after(service, slot));) {
+        const struct task *copy = slot_endpoint(s->state, slot);
+        uint32_t address = copy ? copy_address(s->state, copy->number) : 0;
+        if (address && spec_is_proxied(copy_version(s->state, copy)->parsed)) s->copies[s->copy_count++] = address;
+    }
+}
+
+static bool object_is_sticky(const struct proxy_object *object) {
+    if (proxy_object_value(object, SERVER "url")) return false;
+    for (const struct proxy_setting *setting = object->settings; setting; setting = setting->next)
+        if (proxy_label_is_sticky(&setting->label)) return true;
+    return false;
 }
 
 /* ---- rules that match more than their host names ---- */
@@ -149,6 +188,7 @@ static void rule_narrow(struct settings *s) {
 /* ---- one service ---- */
 
 static void object_add(struct settings *s) {
+    s->lists_copies = s->copy_count && object_is_sticky(s->object);
     if (must_yield(s->site, s->object)) rule_narrow(s);
     if (proxy_object_balances(s->object)) server_add(s);
     if (s->object->service) {
@@ -244,6 +284,7 @@ void traefik_write(struct json_writer *w, const struct question *q, const struct
          view_goes_on(view, w) && (service = question_service_after(q, view->state, service));) {
         if (service->removed || !spec_is_proxied(state_version(view->state, service->version)->parsed)) continue;
         s.site = routing_site(&s.routing, service);
+        copies_find(&s, service);
         site_add(&s);
     }
     if (s.arena.error) view_fail(w);
