@@ -17,12 +17,15 @@
 #include "agent/drills/drills.h"
 #include "agent/engine/engine.h"
 #include "agent/halt/watch.h"
-#include "agent/host/strays.h"
 #include "agent/lifecycle/network_release.h"
 #include "agent/lifecycle/runner.h"
 #include "agent/link/uplink.h"
+#include "agent/mount_watch.h"
+#include "agent/names/relay.h"
 #include "agent/names/watch.h"
+#include "agent/orphans.h"
 #include "agent/replicas/take_down.h"
+#include "agent/shortages/shortages.h"
 #include "agent/stall/link_loop.h"
 #include "agent/stall/watch.h"
 #include "agent/tls_setup.h"
@@ -64,7 +67,7 @@ struct agent_process {
     struct containment containment;
     struct host_file *host_file; /* tells commands on this host where the masters are */
     struct notify notify;
-    struct strays strays;     /* what runs here and is no longer ours to order */
+    struct orphans orphans;   /* what runs here and is no longer ours to order */
     struct resources offered; /* what the configuration says, less what they take */
 
     struct descriptor_budget budget;
@@ -86,6 +89,7 @@ struct agent_process {
     struct halt_watch *halt;
     struct agent_backups backups;
     struct agent_drills drills;
+    struct shortages *shortages;
     uv_signal_t term_signal, int_signal, hup_signal;
     uv_timer_t upkeep_timer; /* looks after the certificate, among others */
     uv_timer_t strays_timer; /* looks whether they have ended */
@@ -127,6 +131,7 @@ static void agent_stop(struct agent_process *a, int status) {
     uv_close((uv_handle_t *)&a->upkeep_timer, NULL);
     uv_close((uv_handle_t *)&a->strays_timer, NULL);
     relay_watch_close(&a->relay, !a->gone && engine_live(a->engine) > 0);
+    shortages_close(a->shortages);
     agent_backups_close(&a->backups);
     halt_watch_close(a->halt);
     agent_api_close(a->api);
@@ -278,6 +283,8 @@ static void address_check(struct agent_process *a) {
         a->profile.address_lost = a->address.lost;
         uplink_condition(a->uplink);
     }
+    if (floating_ips_refresh(&a->profile.floating_ips, engine_tasks(a->engine), a->store.work_fd))
+        uplink_condition(a->uplink);
     if (a->notify.fd >= 0 && detected_address_outdated(&a->config.address, clock_mono_ms())) agent_stop(a, 1);
 }
 
@@ -289,44 +296,35 @@ static void on_upkeep_timer(uv_timer_t *timer) {
     images_tick(a->images);
     agent_backups_tick(&a->backups);
     agent_drills_tick(&a->drills);
+    shortages_tick(a->shortages);
     witness_save(a->store.meta_fd, &a->store.witness);
     if (engine_live(a->engine) > 0) relay_watch_tick(&a->relay);
     halt_watch_tick(a->halt);
     memory_bound(a);
     if (a->signal) notify_needs_time(&a->notify);
+    if (mount_watch_tick(&a->store, &a->profile)) uplink_condition(a->uplink);
+    if (orphans_alarm_update(&a->orphans, &a->profile)) uplink_condition(a->uplink);
     address_check(a);
 }
 
 /* Finds what runs here beside our own tasks, and offers that much less. *ret_changed: it is another amount now. */
 static int strays_look(struct agent_process *a, bool *ret_changed, struct err *err) {
-    struct strays now;
-    int rc = strays_find(&a->store, a->config.endpoint, &now, err);
-    if (rc) return rc;
-    *ret_changed = !resources_equal(&now.used, &a->strays.used);
-    strays_done(&a->strays);
-    a->strays = now;
+    int rc = orphans_find(&a->orphans, &a->store, a->config.endpoint, ret_changed, err);
     resources_copy(&a->offered, &a->config.resources);
-    resources_remain(&a->offered, &now.used);
-    if (!*ret_changed) return 0;
-    struct buf text;
-    buf_init(&text, 65536);
-    (void)resources_print_text(&now.used, &text);
-    log_event(now.n ? LOG_WARN : LOG_INFO, "strays",
-              "tasks=%zu resources=%.*s pid=%d directory=%s: these tasks are running but missing from the work "
-              "directory; their resources are not offered until they exit. Service copies never exit on their own: run "
-              "kill -9 on this PID, and the agent then logs the next task",
-              now.n, (int)text.len, text.len ? (char *)text.data : "", (int)now.pid, now.directory);
-    buf_done(&text);
-    return 0;
+    resources_remain(&a->offered, &a->orphans.found.used);
+    return rc;
 }
 
 static void on_strays_timer(uv_timer_t *timer) {
     struct agent_process *a = timer->data;
     struct err err = {0};
     bool changed = false;
-    if (strays_look(a, &changed, &err) != 0) log_event(LOG_WARN, "strays", "%s", err.text);
+    if (strays_look(a, &changed, &err) != 0)
+        log_event(LOG_WARN, "strays", "%s", err.text);
+    else
+        orphans_stop_obsolete(&a->orphans, uplink_masters(a->uplink));
     if (changed) master_link_drop(uplink_masters(a->uplink), "the agent's resources have changed");
-    if (a->strays.n == 0) (void)uv_timer_stop(timer);
+    if (a->orphans.found.n == 0) (void)uv_timer_stop(timer);
 }
 
 /* Lists the control groups in meta/groups, so that whoever removes the work directory can remove them too. */
@@ -453,6 +451,7 @@ static int fabric_start(struct agent_process *a, struct err *err) {
                                      .ctx = a};
     for (size_t i = 0; i < a->config.attribute_n; i++)
         options.ingress |= !strcmp(a->config.attributes[i].name, "ingress");
+    if (options.upstream) relay_address(a->store.uuid_text, options.standby_upstream);
     a->fabric = fabric_open(&options);
     return a->fabric ? 0 : err_set(err, ERR_NOMEM, "out of memory");
 }
@@ -619,6 +618,12 @@ static void backups_start(struct agent_process *a) {
     agent_backups_open(&a->backups, &host, uplink_masters(a->uplink));
 }
 
+static void shortages_start(struct agent_process *a) {
+    a->shortages = shortages_open(&(struct shortages_options){
+        &a->loop, &a->store, engine_tasks(a->engine), engine_room(a->engine), &a->scope.groups, on_room_changed, a});
+    a->profile.shortages = shortages_report(a->shortages);
+}
+
 static void signals_open(struct agent_process *a) {
     (void)uv_signal_init(&a->loop, &a->term_signal);
     (void)uv_signal_init(&a->loop, &a->int_signal);
@@ -626,7 +631,7 @@ static void signals_open(struct agent_process *a) {
     (void)uv_timer_init(&a->loop, &a->upkeep_timer);
     (void)uv_timer_init(&a->loop, &a->strays_timer);
     a->strays_timer.data = a;
-    if (a->strays.n) (void)uv_timer_start(&a->strays_timer, on_strays_timer, STRAYS_MS, STRAYS_MS);
+    if (a->orphans.found.n) (void)uv_timer_start(&a->strays_timer, on_strays_timer, STRAYS_MS, STRAYS_MS);
     a->term_signal.data = a->int_signal.data = a->hup_signal.data = a->upkeep_timer.data = a;
     (void)uv_signal_start(&a->hup_signal, on_hangup, SIGHUP);
     (void)uv_timer_start(&a->upkeep_timer, on_upkeep_timer, UPKEEP_MS, UPKEEP_MS);
@@ -663,6 +668,7 @@ static int parts_open(struct agent_process *a, struct err *err) {
     if (rc) goto close_volumes;
     memory_bound(a);
     volumes_recovered(a->volumes);
+    mount_watch_adopt(&a->store, a->engine);
     network_start_if_allowed(a);
     rc = uplink_connect(a->uplink, a->engine, a->volumes, err);
     if (rc) goto close_engine;
@@ -674,6 +680,7 @@ static int parts_open(struct agent_process *a, struct err *err) {
     a->drills =
         (struct agent_drills){&a->store, uplink_masters(a->uplink), a->config.ip, .enabled = a->profile.runs_drills};
     agent_drills_open(&a->drills);
+    shortages_start(a);
     signals_open(a);
     return 0;
 close_links:
@@ -753,11 +760,12 @@ static int agent_run(struct agent_process *a, struct err *err) {
     fabric_free(a->fabric);
     if (a->engine) engine_free(a->engine);
     uplink_free(a->uplink);
+    shortages_free(a->shortages);
     host_file_free(a->host_file);
     tasks_scope_close(&a->scope);
     (void)uv_loop_close(&a->loop);
     agent_store_close(&a->store);
-    strays_done(&a->strays);
+    strays_done(&a->orphans.found);
     resources_done(&a->offered);
     tls_close(a->tls);
     return rc;

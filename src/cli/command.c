@@ -7,6 +7,7 @@
 
 #include "agent/agent.h"
 #include "agent/names/relay.h"
+#include "agent/network/dns_standby.h"
 #include "agent/network/ipv6/proxy.h"
 #include "backup/worker.h"
 #include "backup/worker_main.h"
@@ -47,6 +48,7 @@ CLI_COMMAND("manual", NULL, manual_main, "DIR", .help = "write the man pages int
 CLI_COMMAND("complete", NULL, complete_main, .help = NULL); /* for the scripts of conclave completion */
 CLI_COMMAND(BACKUP_WORKER_COMMAND, NULL, backup_worker_main, .help = NULL);
 CLI_COMMAND(STATE_WORKER_COMMAND, NULL, state_worker_main, .help = NULL);
+CLI_COMMAND(DNS_STANDBY_COMMAND, NULL, dns_standby_main, .help = NULL);
 CLI_COMMAND(IPV6_PROXY_COMMAND, NULL, ipv6_proxy_main, .help = NULL);
 CLI_COMMAND(RELAY_COMMAND, NULL, relay_main, .help = NULL); /* for agents only */
 CLI_COMMAND("shim", NULL, shim_main, .help = NULL);         /* for agents only, which start one for each task */
@@ -81,7 +83,7 @@ static const struct {
 } groups[] = {
     {"Common commands", "init join login run up down ps logs why status"},
     {"Docker Compose commands", "compose"},
-    {"Services and stacks", "inspect scale update rollback restart rebalance stop history exec cp forward stack"},
+    {"Services and stacks", "inspect scale update rollback restart rebalance stop history exec cp forward stack proxy"},
     {"Jobs and batches", "job batch"},
     {"Tasks", "task stop-tasks"},
     {"Images, volumes and secrets", "image volume secret"},

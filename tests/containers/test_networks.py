@@ -152,7 +152,7 @@ def test_a_second_stack_has_its_own_network_and_ports(hosts):
     assert hosts.is_refused("blog-one", f"{address_of(hosts, 'shop-web')}:8000")
     assert hosts.asks("blog-one", hosts.agents[0].host)[1] == "one"
     resolv_conf = hosts.inside("blog-one", "cat /etc/resolv.conf").splitlines()
-    assert resolv_conf == ["nameserver 127.0.0.11", "nameserver 192.0.2.53", "search blog.example", "options ndots:3"]
+    assert resolv_conf == ["nameserver 127.0.0.11", "search blog.example", "options ndots:3"]
     hosts.down("blog")
 
 

@@ -31,6 +31,7 @@
 #define PREPARER_ADDRESS     "address"     /* the container's IP address */
 #define PREPARER_JOINED      "joined"      /* by the agent: "TAG MTU" once the copy's rules stand, or why not */
 #define PREPARER_HOSTS       "hosts"       /* by the agent, before that: the names of its networks as they were then */
+#define PREPARER_GATEWAY_DNS "gateway-dns" /* empty; by the agent, before that: the gateway can answer all queries */
 #define PREPARER_GUARDED     "guarded"     /* by the agent: the result of adding the task's storage rules */
 #define PREPARER_NAMES       "names"       /* empty: the relay is to answer DNS in the container's network */
 #define PREPARER_DIGEST      "digest"      /* that the name of its image was found to have, if that is known */

@@ -171,13 +171,19 @@ int dns_listener_open(struct dns_listener *l, uv_loop_t *loop, struct err *err) 
         return rc;
     }
     address_from_sockaddr((struct sockaddr *)&at, &l->address); /* the usual spelling, which can be compared */
+    dns_listener_adopt(l, loop, l->udp_fd, l->tcp_fd);
+    return 0;
+}
+
+void dns_listener_adopt(struct dns_listener *l, uv_loop_t *loop, int udp_fd, int tcp_fd) {
+    l->udp_fd = udp_fd;
+    l->tcp_fd = tcp_fd;
     CHECK(uv_poll_init(loop, &l->udp, l->udp_fd) == 0 && uv_poll_init(loop, &l->tcp, l->tcp_fd) == 0);
     (void)uv_timer_init(loop, &l->pause);
     l->udp.data = l->tcp.data = l->pause.data = l;
     queue_init(&l->idle);
     (void)uv_poll_start(&l->udp, UV_READABLE, on_datagrams);
     accept_resume(&l->pause);
-    return 0;
 }
 
 void dns_listener_close(struct dns_listener *l) {

@@ -29,8 +29,9 @@ struct dns_listener {
     unsigned clients_max;
     void (*on_request)(void *ctx, struct dns_request *request); /* must reply, now or later */
     void *ctx;
-    /* private */
+    /* read-only */
     int udp_fd, tcp_fd;
+    /* private */
     uv_poll_t udp, tcp;
     uv_timer_t pause;
     struct queue idle; /* clients without a request */
@@ -38,6 +39,8 @@ struct dns_listener {
 };
 
 int dns_listener_open(struct dns_listener *listener, uv_loop_t *loop, struct err *err);
+/* The same with sockets that are already bound to the address. The listener owns them afterwards. */
+void dns_listener_adopt(struct dns_listener *listener, uv_loop_t *loop, int udp_fd, int tcp_fd);
 /* Every request must have its reply by now. The struct must stay until the loop has turned. */
 void dns_listener_close(struct dns_listener *listener);
 

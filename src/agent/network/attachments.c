@@ -43,6 +43,7 @@ static void names_renew(struct attached_copy *a, uint64_t version) {
     (void)snprintf(path, sizeof path, "%s/../hosts", sandbox);
     if (!a->answered) {
         int len = snprintf(answer, sizeof answer, "%s %u", f->topology.tag, (unsigned)f->tunnel.mtu);
+        if (gateways_suffice(&f->gateways, &a->copy)) (void)file_write(a, PREPARER_GATEWAY_DNS, "", 0, NULL);
         a->answered = file_write(a, PREPARER_HOSTS, lines.data, lines.len, &err) == 0 &&
                       file_write(a, PREPARER_JOINED, answer, (size_t)len, &err) == 0;
         if (a->answered) a->names_version = version;

@@ -53,9 +53,13 @@ static void descriptors_close(struct fabric *f) {
 static int lock_take(struct fabric *f) {
     struct sockaddr_un at = {.sun_family = AF_UNIX};
     int len = snprintf(at.sun_path + 1, sizeof at.sun_path - 1, "conclave-networks-%s", f->topology.tag);
-    f->lock_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    f->lock_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     socklen_t size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)len);
-    return f->lock_fd < 0 || bind(f->lock_fd, (struct sockaddr *)&at, size) != 0 ? errno : 0;
+    if (f->lock_fd < 0) return errno;
+    if (bind(f->lock_fd, (struct sockaddr *)&at, size) == 0) return 0;
+    int sys = errno;
+    (void)connect(f->lock_fd, (struct sockaddr *)&at, size); /* A DNS standby that holds the lock then exits. */
+    return sys;
 }
 
 static int descriptors_open(struct fabric *f, struct err *err) {
@@ -113,6 +117,7 @@ static void withdraw(struct fabric *f) {
     if (f->present && topology_is_empty(&f->topology)) (void)interfaces_sweep(f->topology.tag, NULL);
     if (f->present) review_finish(&f->review);
     if (f->present) (void)unlinkat(f->options.store->meta_fd, KEPT_FILE, 0);
+    standby_control_stop(&f->standby);
     descriptors_close(f);
     tunnel_done(&f->tunnel);
     slab_done(&f->topology.ports_taken);
@@ -243,6 +248,10 @@ static void follow(struct fabric *f) {
     int rc = descriptors_open(f, &err);
     if (rc == 0 && !empty) rc = host_prepare(f, &err);
     gateways_follow(&f->gateways, rc == 0);
+    if (rc == 0)
+        standby_control_update(&f->standby, f->lock_fd);
+    else if (rc != ERR_LOCKED)
+        standby_control_stop(&f->standby);
     if (rc == 0) rules_follow(f);
     if (rc && (rc != ERR_LOCKED || f->ticks_locked_out >= LOCK_TICKS_MAX)) fail(f, &err);
 }
@@ -316,6 +325,7 @@ void fabric_welcome(struct fabric *f, uint32_t level) {
 int fabric_update_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err) {
     int rc = topology_take(&f->topology, payload, len, err);
     f->unsaved |= rc == 0;
+    f->standby.stale = true;
     follow_soon(f);
     return rc;
 }
@@ -338,6 +348,7 @@ void fabric_task_add(struct fabric *f, struct instance *task, const struct launc
     forwarding_tell(f);
     if (!launched->attachment || !task->path) return;
     task->attached = attachment_new(f, task, launched);
+    f->standby.stale = true;
     if (launched->attachment->guest) task->own_network = true;
     if (!f->options.host) attachments_refuse(f, "stack networks require an IPv4 address, but this machine has none");
     follow_soon(f);
@@ -358,6 +369,7 @@ void fabric_task_ended(struct instance *task) {
     struct fabric *f = task->attached->fabric;
     attachment_free(task->attached);
     task->attached = NULL;
+    f->standby.stale = true;
     follow_soon(f);
 }
 
@@ -395,6 +407,7 @@ struct fabric *fabric_open(const struct fabric_options *options) {
     rules_init(&f->rules);
     encryption_init(&f->encryption, &f->options);
     gateways_init(&f->gateways, options->dns_loop, &f->topology, options->upstream, options->masters);
+    standby_control_open(&f->standby, &f->options, &f->gateways);
     review_init(&f->review, options->loop, &f->topology);
     (void)uv_timer_init(options->loop, &f->tick);
     (void)uv_timer_init(options->loop, &f->soon);
@@ -427,6 +440,7 @@ void fabric_disconnect(struct fabric *f) {
 void fabric_close(struct fabric *f) {
     f->closing = true;
     gateways_follow(&f->gateways, false);
+    standby_control_close(&f->standby);
     review_close(&f->review);
     forwarding_close(&f->forwarding);
     docker_forwarding_close(&f->docker);

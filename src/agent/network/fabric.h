@@ -47,6 +47,7 @@ struct fabric_options {
     bool ingress;                      /* It has that attribute. */
     bool docker_forwarding;            /* the agent setting */
     const char *upstream;              /* the name server for all other names; NULL: those of the host. Borrowed */
+    char standby_upstream[16];         /* the same while the agent is down, as an IPv4 address; or "" */
     struct masters_source masters;     /* for the name servers */
     const struct spawn_groups *groups; /* where wireguard-go lives, so that it outlasts the agent. Borrowed */
     const struct mark_groups *marks;   /* borrowed; NULL: the agent has no host */

@@ -2,18 +2,22 @@
 #include "agent/network/gateways.h"
 
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "agent/network/names.h"
 #include "agent/task/tenancy.h"
 #include "base/log.h"
 #include "agent/dns/forwarder.h"
 
-#define TTL_S        1 /* A copy that leaves must be forgotten within its time of x-drain. */
-#define FORWARDS_MAX 32
-#define CLIENTS_MAX  (FORWARDS_MAX + 8) /* Queries that wait for a slow server cannot occupy all connections. */
+#define TTL_S             1 /* A copy that leaves must be forgotten within its time of x-drain. */
+#define FORWARDS_MIN      32
+#define FORWARDS_MAX      256
+#define FILES_PER_FORWARD 64 /* of the open file limit */
+#define SPARE_CLIENTS     8  /* Queries that wait for a slow server cannot occupy all connections. */
 
 _Static_assert(COPY_SERVERS_MAX <= RESOLV_SERVERS_MAX, "the forwarder takes all servers of a copy");
 
@@ -91,7 +95,7 @@ static uint64_t tenant_of(const struct local_copy *asker) {
     return tenancy_of_role(at ? at + 1 : NULL);
 }
 
-/* A refusal makes the copy's resolver go on to the next server of its resolv.conf, which has those of `dns` too. */
+/* A refusal makes the copy's resolver go on to the next server of its resolv.conf, if it has one (gateways_suffice). */
 static void forward(struct gateway *gateway, const struct local_copy *asker, struct dns_request *request) {
     struct resolv_servers own = {0};
     request->tenant = tenant_of(asker);
@@ -118,6 +122,37 @@ static void on_request(void *ctx, struct dns_request *request) {
         forward(gateway, asker, request);
 }
 
+/* A copy has no other server to fall back on, so the limit must allow for bursts. */
+static unsigned forwards_max(void) {
+    long share = sysconf(_SC_OPEN_MAX) / FILES_PER_FORWARD;
+    if (share < FORWARDS_MIN) return FORWARDS_MIN;
+    return share < FORWARDS_MAX ? (unsigned)share : FORWARDS_MAX;
+}
+
+static bool sockets_inherit(const struct gateways *g, struct gateway *gateway) {
+    for (size_t i = 0; g->inherited && i + 1 < g->inherited->count; i += 2) {
+        const int *pair = &g->inherited->fds[i];
+        struct sockaddr_in at = {0};
+        socklen_t size = sizeof at;
+        if (getsockname(pair[0], (struct sockaddr *)&at, &size) != 0 || ntohl(at.sin_addr.s_addr) != gateway->address)
+            continue;
+        int udp_fd = fcntl(pair[0], F_DUPFD_CLOEXEC, 0);
+        int tcp_fd = udp_fd < 0 ? -1 : fcntl(pair[1], F_DUPFD_CLOEXEC, 0);
+        if (tcp_fd >= 0) {
+            dns_listener_adopt(&gateway->listener, g->loop, udp_fd, tcp_fd);
+            return true;
+        }
+        if (udp_fd >= 0) (void)close(udp_fd);
+    }
+    return false;
+}
+
+static void gateway_listen(const struct gateways *g, struct gateway *gateway, struct err *err) {
+    gateway->listens = sockets_inherit(g, gateway) || dns_listener_open(&gateway->listener, g->loop, err) == 0;
+    if (gateway->listens)
+        dns_forwarder_init(&gateway->forwarder, g->loop, gateway->listener.address.host, g->upstream, forwards_max());
+}
+
 static void gateway_open(struct gateways *g, uint32_t address) {
     struct gateway *made = calloc(1, sizeof *made);
     struct err err = {0};
@@ -125,23 +160,44 @@ static void gateway_open(struct gateways *g, uint32_t address) {
     made->address = address;
     made->topology = g->topology;
     made->masters = &g->masters;
-    made->listener = (struct dns_listener){
-        .address.port = DNS_PORT, .absent = true, .clients_max = CLIENTS_MAX, .on_request = on_request, .ctx = made};
+    made->listener = (struct dns_listener){.address.port = DNS_PORT,
+                                           .absent = true,
+                                           .clients_max = forwards_max() + SPARE_CLIENTS,
+                                           .on_request = on_request,
+                                           .ctx = made};
     (void)snprintf(made->listener.address.host, IPV4_TEXT_BYTES, IPV4_FORMAT, IPV4_PARTS(address));
-    made->listens = dns_listener_open(&made->listener, g->loop, &err) == 0;
-    if (made->listens)
-        dns_forwarder_init(&made->forwarder, g->loop, made->listener.address.host, g->upstream, FORWARDS_MAX);
-    else
+    gateway_listen(g, made, &err);
+    if (!made->listens)
         log_event(LOG_WARN, "dns_off",
                   "address=" IPV4_FORMAT " %s; stack services can only resolve names from /etc/hosts",
                   IPV4_PARTS(address), err.text);
     queue_push(&g->open, &made->on_list);
 }
 
-static bool is_open(const struct gateways *g, uint32_t address) {
+static const struct gateway *gateway_at(const struct gateways *g, uint32_t address) {
     for (const struct queue *q = g->open.next; q != &g->open; q = q->next)
-        if (QUEUE_ENTRY(q, struct gateway, on_list)->address == address) return true;
-    return false;
+        if (QUEUE_ENTRY(q, struct gateway, on_list)->address == address) return QUEUE_ENTRY(q, struct gateway, on_list);
+    return NULL;
+}
+
+void gateways_sockets(const struct gateways *g, size_t max, struct fd_list *ret) {
+    ret->count = 0;
+    for (const struct queue *q = g->open.next; q != &g->open && ret->count + 2 <= max; q = q->next) {
+        const struct gateway *gateway = QUEUE_ENTRY(q, struct gateway, on_list);
+        if (!gateway->listens) continue;
+        ret->fds[ret->count++] = gateway->listener.udp_fd;
+        ret->fds[ret->count++] = gateway->listener.tcp_fd;
+    }
+}
+
+/* The gateway cannot tell a guest's queries from those of the copy whose network it shares. */
+bool gateways_suffice(const struct gateways *g, const struct local_copy *copy) {
+    const struct gateway *gateway = gateway_at(g, gateway_of(copy->attachment->address));
+    const struct local_copy *asker = topology_copy_at(g->topology, copy->attachment->address);
+    if (!gateway || !gateway->listens || !asker || (asker != copy && copy->server_count)) return false;
+    for (size_t i = 0; i < asker->server_count; i++)
+        if (asker->attachment->isolated || !may_ask(g->topology, asker->servers[i])) return false;
+    return true;
 }
 
 static void on_released(uv_handle_t *witness) {
@@ -167,7 +223,7 @@ void gateways_follow(struct gateways *g, bool wanted) {
         if (!block || block->host != p->host) gateway_close(g, gateway);
     }
     for (size_t i = 0; wanted && i < p->peer_count; i++)
-        if (p->peers[i].host == p->host && !is_open(g, gateway_of(p->peers[i].block)))
+        if (p->peers[i].host == p->host && !gateway_at(g, gateway_of(p->peers[i].block)))
             gateway_open(g, gateway_of(p->peers[i].block));
 }
 

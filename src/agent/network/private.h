@@ -16,6 +16,7 @@
 #include "agent/network/probes.h"
 #include "agent/network/review.h"
 #include "agent/network/rules.h"
+#include "agent/network/standby_control.h"
 #include "agent/network/storage_guard.h"
 #include "agent/network/tenants.h"
 #include "agent/network/tunnel.h"
@@ -40,6 +41,7 @@ struct fabric {
     struct tunnel tunnel;
     struct encryption encryption;
     struct gateways gateways;
+    struct standby_control standby;
     struct review review;
     struct tenants tenants;
     struct storage_guard storage;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent/common/sealed.h"
+#include "agent/network/dns_standby.h"
 #include "agent/network/ipv6/proxy.h"
 #include "agent/network/kernel/netlink.h"
 #include "agent/network/private.h"
@@ -64,6 +65,7 @@ bool fabric_sweep(uv_loop_t *loop, int work_fd) {
     if (geteuid() == 0) forwarding_sweep(loop);
     if (geteuid() == 0) docker_forwarding_sweep(loop);
     (void)unlinkat(work_fd, "meta/" IPV6_PROXY_SOCKET, 0); /* The proxy then exits. */
+    (void)unlinkat(work_fd, "meta/" DNS_STANDBY_SOCKET, 0);
     int rc = tag_read(work_fd, tag, &err);
     if (geteuid() == 0) storage_rules_sweep(rc ? TAG_ALONE : tag);
     if (rc == ERR_NOT_FOUND) return true;

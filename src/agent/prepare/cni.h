@@ -12,6 +12,7 @@ struct cni_result {
     const char *address;                             /* the container's; "": it has none */
     struct container_texts servers, search, options; /* for its resolv.conf */
     const char *hosts, *resolver; /* on the networks of a stack: lines for /etc/hosts, and its first name server */
+    bool sole_resolver;           /* it needs no other name server */
 };
 
 /* Connects the shim's network namespace. `ret` must be zeroed. */

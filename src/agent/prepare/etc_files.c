@@ -58,12 +58,13 @@ static bool is_remote_server(const char *line) {
            strcmp(address, "::1") != 0;
 }
 
-/* Servers of different sources are never mixed, because a resolver may ask any of them first. The resolver of a
- * stack passes other names on to the same source, and /etc/hosts has most of its own names. */
+/* Servers of different sources are never mixed, because a resolver may ask any of them first. Only a stack's
+ * resolver knows the stack's names, so other servers follow it only if it cannot forward to them. */
 static void servers_print(const struct names *names, FILE *to) {
     const struct container_request *r = names->request;
     const struct container_texts *given = r->dns.n ? &r->dns : &names->network->servers;
     if (names->network->resolver) (void)fprintf(to, "nameserver %s\n", names->network->resolver);
+    if (names->network->sole_resolver) return;
     for (size_t i = 0; i < given->n; i++)
         (void)fprintf(to, "nameserver %s\n", given->items[i]);
     if (given->n) return;
@@ -117,7 +118,7 @@ static void hostname_print(const struct names *names, FILE *to) {
 static bool needs_relay(const struct job *job, const struct cni_result *network) {
     const struct container_request *r = &job->request;
     return job->order->own_resolv_conf && r->network && strcmp(r->network, NETWORK_NONE) != 0 && !r->dns.n &&
-           !network->servers.n;
+           !network->servers.n && !network->sole_resolver;
 }
 
 int etc_files_add(const struct job *job, const struct cni_result *network, struct mounts *mounts, struct err *err) {

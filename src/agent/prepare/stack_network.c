@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/prepare/stack_network.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -20,6 +21,7 @@
 #define INNER           "eth0"
 #define PAUSE_MS        10
 #define QUIET_PAUSES    200 /* before people are told what the copy waits for */
+#define PROBE_MS        500
 #define HOSTS_BYTES_MAX (8u << 20)
 
 static int rules_await(const struct job *job, char ret_tag[TAG_BYTES], uint32_t *ret_mtu, struct err *err) {
@@ -63,12 +65,13 @@ static int inner_make(int fd, uint32_t address, uint32_t mtu) {
 
 /* A guest finds the interfaces made. Its host lacks the resolver if an older agent has started it, and may have changed
  * the network so that it cannot have one. */
-static int network_make(const char *tag, uint32_t address, uint32_t mtu, bool guest, struct err *err) {
+static int network_make(const char *tag, uint32_t address, uint32_t mtu, bool guest, int *ret_probe, struct err *err) {
     char name[INTERFACE_NAME_BYTES];
     int host = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC), own = open("/proc/1/ns/net", O_RDONLY | O_CLOEXEC);
     if (host < 0 || own < 0 || setns(own, CLONE_NEWNET) != 0)
         return err_sys(err, errno, "entering the container's network namespace");
     int inside = netlink_open(NETLINK_ROUTE), firewall = netlink_open(NETLINK_NETFILTER);
+    *ret_probe = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (setns(host, CLONE_NEWNET) != 0) return err_sys(err, errno, "restoring the host network namespace");
     int outside = netlink_open(NETLINK_ROUTE);
     if (inside < 0 || outside < 0 || firewall < 0) return err_sys(err, errno, "opening netlink");
@@ -80,14 +83,34 @@ static int network_make(const char *tag, uint32_t address, uint32_t mtu, bool gu
     return sys && !guest ? err_sys(err, sys, "redirecting DNS server " RESOLVER_TEXT " to the gateway") : 0;
 }
 
+/* The host's firewall may block the gateway's port. The kernel completes the handshake even while the agent is busy. */
+static bool resolver_suffices(const struct job *job, int probe) {
+    const struct sockaddr_in at = {
+        .sin_family = AF_INET, .sin_port = htons(53), .sin_addr = {inet_addr(RESOLVER_TEXT)}};
+    const struct timeval timeout = {.tv_usec = PROBE_MS * 1000L};
+    return probe >= 0 && faccessat(job->dir_fd, PREPARER_GATEWAY_DNS, F_OK, 0) == 0 &&
+           setsockopt(probe, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout) == 0 &&
+           connect(probe, (const struct sockaddr *)&at, sizeof at) == 0;
+}
+
+/* A reset leaves no lingering socket in the container's network. */
+static void probe_close(int probe) {
+    if (probe < 0) return;
+    (void)setsockopt(probe, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
+    (void)close(probe);
+}
+
 int stack_network_join(const struct job *job, struct cni_result *ret, struct err *err) {
     uint32_t address = job->order->address, mtu = 0;
     char tag[TAG_BYTES] = "";
+    int probe = -1;
     struct buf lines;
     buf_init(&lines, HOSTS_BYTES_MAX);
     int rc = rules_await(job, tag, &mtu, err);
     if (rc == 0) (void)forwards_await(); /* Otherwise an alarm says why the host does not forward. */
-    if (rc == 0) rc = network_make(tag, address, mtu, job->order->guest, err);
+    if (rc == 0) rc = network_make(tag, address, mtu, job->order->guest, &probe, err);
+    ret->sole_resolver = rc == 0 && resolver_suffices(job, probe);
+    probe_close(probe);
     if (rc == 0) rc = file_load(job->dir_fd, PREPARER_HOSTS, &lines, err);
     if (rc) return rc;
     ret->hosts = text_of("%.*s", (int)lines.len, lines.len ? (const char *)lines.data : "");
