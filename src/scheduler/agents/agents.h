@@ -18,6 +18,7 @@
 #include "conclave/link.pb-c.h"
 #include "net/link.h"
 #include "net/net.h"
+#include "scheduler/agents/floating_ips.h"
 #include "scheduler/node/issuer.h"
 #include "scheduler/node/leader.h"
 #include "wire/health/agents.h"
@@ -102,6 +103,9 @@ bool agents_here(const struct agents *a, uint32_t agent);
 uint64_t agents_silence_ms(struct agents *a, uint32_t agent);
 /* Why the agent does no work although it answers; AGENT_STALL_NONE if it works or is just silent. */
 enum agent_stall agents_stall(const struct agents *a, uint32_t agent);
+/* Whether the agent has recently fallen back to a relay more than once. The relay hides the outages of its direct
+ * path from agents_stall, but the agent is silent each time that path fails. */
+bool agents_link_flaps(const struct agents *a, uint32_t agent);
 struct agent_outage {
     const char *cause, *text; /* static; NULL if the agent works, or if its absence is expected */
     bool diagnosed;           /* the cause says more than that the agent does not respond */
@@ -114,6 +118,8 @@ struct agent_outage agents_outage(struct agents *a, const struct agent *agent);
 bool agents_heard_since(struct agents *a, uint32_t agent, uint64_t mono_ms);
 /* Whether its resources may be offered: it is here, is not stalled, and says that it can start tasks. */
 bool agents_offerable(struct agents *a, uint32_t agent);
+/* Returns whether the agent cannot start tasks, and reports that stopping this copy would free what it lacks. */
+bool agents_relieved_by(struct agents *a, uint32_t agent, const char *task_id);
 /* How many tasks it can hold, with ended ones that nobody has acknowledged. 0: not known. */
 uint32_t agents_tasks_max(struct agents *a, uint32_t agent);
 /* What contains the tasks of an agent (link.proto, Hello). NULL: not known. */
@@ -149,6 +155,7 @@ struct agents_census {
     uint32_t listed, first_alarmed[2 * AGENTS_LISTED_MAX]; /* the first ones, and later ones with another code */
     uint64_t listed_codes[4 * AGENTS_LISTED_MAX];          /* hashes; 0: unused */
     bool unlisted_alarm;                                   /* one of those beyond the first has more than warnings */
+    struct floating_ips floating_ips;
 };
 
 /* Returns exact counts for up to 1,000 agents. Beyond that they are a second old, or one for each 20,000 agents. */

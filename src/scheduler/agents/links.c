@@ -8,13 +8,15 @@
 #include "scheduler/agents/points_report.h"
 #include "scheduler/agents/private.h"
 
-#define CROWD_MS_EACH 20 /* so 50 late agents a second are a crowd */
-#define CROWD_MS_MAX  5000
-#define QUEUED_MS     3000  /* an agent that has asked followers for so long has waited for the leader */
-#define LATE_MS       90    /* between two ticks, which are due every 50 ms */
-#define PROOF_MS      2000  /* after sending a ping, its Pong proves for this long that agents get through */
-#define RETRY_MS      10000 /* an agent whose handshake has failed tries again within this time */
-#define WINDOW_MS     15000 /* over which a master is judged as starved */
+#define FLAPPING_MS        300000 /* Two relayed links within this time count as flapping. */
+#define FLAPPING_DIRECT_MS 60000  /* This long after the last of them began, a direct link counts as stable. */
+#define CROWD_MS_EACH      20     /* so 50 late agents a second are a crowd */
+#define CROWD_MS_MAX       5000
+#define QUEUED_MS          3000  /* an agent that has asked followers for so long has waited for the leader */
+#define LATE_MS            90    /* between two ticks, which are due every 50 ms */
+#define PROOF_MS           2000  /* after sending a ping, its Pong proves for this long that agents get through */
+#define RETRY_MS           10000 /* an agent whose handshake has failed tries again within this time */
+#define WINDOW_MS          15000 /* over which a master is judged as starved */
 
 struct agent_soft *agents_soft(struct agents *a, uint32_t number) {
     struct agent_soft *soft = slab_get(&a->soft, number);
@@ -117,6 +119,10 @@ void agents_here_set(struct agents *a, struct agent_link *l) {
     soft->away_since_ms = soft->inherited_since_ms = soft->refused_ms = 0;
     soft->voucher = l->origin ? l->origin->master : 0;
     if (!l->origin || !soft->indirect_ms) soft->indirect_ms = l->origin ? a->listening.now_ms : 0;
+    if (l->origin) {
+        soft->relayed_ms[1] = soft->relayed_ms[0];
+        soft->relayed_ms[0] = a->listening.now_ms;
+    }
     a->here_count++;
 }
 
@@ -161,6 +167,13 @@ void agents_here_end(struct agents *a, struct agent_link *l) {
 
 bool agents_here(const struct agents *a, uint32_t agent) {
     return agents_link_here(a, agent) != NULL;
+}
+
+bool agents_link_flaps(const struct agents *a, uint32_t agent) {
+    const struct agent_soft *soft = slab_get(&a->soft, agent);
+    if (!soft || !soft->here || !soft->relayed_ms[1]) return false;
+    if (a->listening.now_ms >= soft->relayed_ms[1] + FLAPPING_MS) return false;
+    return soft->here->origin || a->listening.now_ms < soft->relayed_ms[0] + FLAPPING_DIRECT_MS;
 }
 
 enum agent_stall agents_stall(const struct agents *a, uint32_t agent) {

@@ -291,6 +291,7 @@ struct agent_soft {
     bool superseded, is_successor;  /* see successors.c */
     struct agent_history history;   /* in listening time, as the next */
     uint64_t handover_until_ms;     /* until then, its return from a stall waits for the replacements of its copies */
+    uint64_t relayed_ms[2];         /* when its last two relayed links began, the newest first; 0: never */
     uint64_t inherited_since_ms;    /* the start of a silence from earlier terms, in listening time; 0: none */
 };
 

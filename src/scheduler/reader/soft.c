@@ -178,6 +178,7 @@ static bool agent_copy(struct soft *s, const struct soft_sources *from) {
     struct soft_agent *copy = &s->agents[s->agent_count++];
     *copy = (struct soft_agent){.number = agent->number, .here = here, .stall = (uint8_t)stall};
     if (!here) return true;
+    copy->flapping = agents_link_flaps(from->agents, agent->number);
     copy->offerable = agents_offerable(from->agents, agent->number);
     copy->containment = containment_place(s, agents_containment(from->agents, agent->number));
     copy->use = agents_use(from->agents, agent->number);

@@ -29,6 +29,7 @@ enum soft_parts { SOFT_AGENTS = 1, SOFT_FRAMEWORKS = 2, SOFT_MEMBERS = 8 };
 struct soft_agent {
     uint32_t number;
     bool here, offerable;          /* has said hello to this leader; can start tasks */
+    bool flapping;                 /* agents_link_flaps */
     uint8_t stall;                 /* enum agent_stall */
     uint8_t containment;           /* place in soft.containments; 0: not told */
     uint32_t machine_reserved_for; /* a framework whose large task waits for the agent; 0: none */

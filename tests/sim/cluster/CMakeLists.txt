@@ -97,7 +97,9 @@ add_test(NAME sim_i_3 COMMAND conclave_sim --seeds 1..30 --mode i --voters 3)
 add_test(NAME sim_i_5 COMMAND conclave_sim --seeds 1..8 --mode i --voters 5)
 # A full disk raises WORK_FAILS, and a restart of the repaired agent must clear it.
 add_test(NAME sim_i_restart COMMAND conclave_sim --seed 381 --mode i --voters 3)
-set_tests_properties(sim_i_3 sim_i_5 sim_i_restart PROPERTIES LABELS sim TIMEOUT 400)
+# The link of a second agent flaps, so the loss of a machine engages the brake.
+add_test(NAME sim_i_flapping COMMAND conclave_sim --seed 310 --mode i --voters 3)
+set_tests_properties(sim_i_3 sim_i_5 sim_i_restart sim_i_flapping PROPERTIES LABELS sim TIMEOUT 400)
 
 # Limited bandwidth and a flooding client.
 add_test(NAME sim_j_3 COMMAND conclave_sim --seeds 1..5 --mode j --voters 3)

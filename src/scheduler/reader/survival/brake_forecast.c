@@ -7,6 +7,10 @@ static bool is_counted(const struct agent *agent) {
     return agent->status == AGENT_ACTIVE && !agent->shutdown_wall_ms && !agent->down;
 }
 
+static bool may_be_silent(const struct view *view, const struct agent *agent) {
+    return view_agent_silent(view, agent->number) || soft_agent(view->soft, agent->number)->flapping;
+}
+
 static void silent_add(struct brake_forecast *f, const struct agent *agent) {
     f->silent_zone = f->silent == 0 || !strcmp(f->silent_zone, agent->zone) ? agent->zone : "";
     f->silent++;
@@ -24,7 +28,7 @@ void brake_forecast_init(struct brake_forecast *forecast, const struct view *vie
     for (const struct agent *a = NULL; (a = state_agent_next(view->state, a ? a->number : 0));) {
         if (!is_counted(a)) continue;
         forecast->counted++;
-        if (view_agent_silent(view, a->number))
+        if (may_be_silent(view, a))
             silent_add(forecast, a);
         else
             responding_add(forecast, a);
@@ -32,7 +36,7 @@ void brake_forecast_init(struct brake_forecast *forecast, const struct view *vie
 }
 
 void brake_forecast_lose(struct brake_forecast *forecast, const struct agent *agent) {
-    if (is_counted(agent) && !view_agent_silent(forecast->view, agent->number)) silent_add(forecast, agent);
+    if (is_counted(agent) && !may_be_silent(forecast->view, agent)) silent_add(forecast, agent);
 }
 
 uint64_t brake_forecast_ms(const struct brake_forecast *forecast) {
