@@ -4,6 +4,7 @@ target_compile_definitions(test_stack PRIVATE "CONCLAVE_STACK_KEYS_MD=\"${PROJEC
 conclave_test(test_stack_spellings SOURCES test_stack_spellings.c LIBS conclave_compose)
 conclave_test(test_service_keys SOURCES test_service_keys.c LIBS conclave_compose)
 conclave_test(test_stack_planner SOURCES test_stack_planner.c LIBS conclave_state_world)
+conclave_test(test_placement_rules SOURCES test_placement_rules.c LIBS conclave_state_world)
 conclave_test(test_storage_keys SOURCES test_storage_keys.c LIBS conclave_compose conclave_state_world)
 conclave_test(test_templates SOURCES test_templates.c LIBS conclave_compose)
 conclave_test(test_replica_keys SOURCES test_replica_keys.c LIBS conclave_compose)

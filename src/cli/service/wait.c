@@ -130,7 +130,8 @@ void service_doubt_warn(const ServiceRow *s) {
 
 static bool is_blocked(const ServiceRow *s) {
     return reason_is(s, SERVICE_REASON_DEPENDENCY_BLOCKED) || reason_is(s, SERVICE_REASON_VOLUME_UNAVAILABLE) ||
-           reason_is(s, SERVICE_REASON_UNPLACEABLE) || reason_is(s, SERVICE_REASON_QUOTA_EXCEEDED);
+           reason_is(s, SERVICE_REASON_UNPLACEABLE) || reason_is(s, SERVICE_REASON_QUOTA_EXCEEDED) ||
+           reason_is(s, SERVICE_REASON_MAKING_ROOM);
 }
 
 static const Conclave__Catalog__Prepull *prepull_find(const ServiceRow *s, const char *state) {
@@ -333,7 +334,8 @@ static bool starts_slowly(struct watch *w, const ServiceView *view) {
     bool troubled = s->trouble && problem_blocks_start(released_service_reason(s->reason_code, s->reason)) &&
                     !awaits_only_checks(view);
     bool may_be_slow = spec->stack || spec->app || spec->image || run_preparation(view);
-    if (!may_be_slow || troubled || spec_read(spec, &policy, NULL)) return false;
+    bool gets_room = reason_is(s, SERVICE_REASON_MAKING_ROOM);
+    if ((!gets_room && (!may_be_slow || troubled)) || spec_read(spec, &policy, NULL)) return false;
     uint64_t deadline_ms = policy.update.deadline_ms;
     policy_done(&policy);
     if (clock_mono_ms() - w->begun_ms < deadline_ms) return true;
@@ -382,6 +384,7 @@ static enum outcome start_judge(struct watch *w, const ServiceView *view) {
     w->checksum = t.checksum;
     if (!t.facts.failed && (may_settle || !time_over(w, 0))) {
         bool progresses = service_wanted(view).spec->image && (!s->trouble || awaits_only_checks(view));
+        progresses |= reason_is(s, SERVICE_REASON_MAKING_ROOM);
         if (!all && *s->reason && (!*w->said || progresses) && now - w->begun_ms >= EXPLAIN_MS)
             progress_say(w, s->reason);
         return GOES_ON;
@@ -462,7 +465,7 @@ static enum outcome run_judge(struct watch *w, const ServiceView *view) {
         service_last_output(w->c, job, job->reason_task, stderr);
         return FAILED;
     }
-    bool stuck = job->trouble && strcmp(job->status, "running") != 0;
+    bool stuck = job->trouble && strcmp(job->status, "running") != 0 && !reason_is(job, SERVICE_REASON_MAKING_ROOM);
     if (!stuck && !w->how->ms) w->since_ms = clock_mono_ms();
     if (!time_over(w, 0)) {
         const char *before = run_preparation(view);

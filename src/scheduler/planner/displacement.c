@@ -201,7 +201,7 @@ bool displacement_plan(const struct displacement_scene *scene, struct displaceme
     ret->judgements = 0;
     bool fits = !agent_overcommitted(scene->agent) && scene->room_of(scene->ctx, scene->agent, &s.room);
     if (fits) {
-        room_restrict(s.state, scene->agent, scene->version, true, &s.room);
+        room_restrict(s.state, scene->agent, scene->version, !scene->own_role_only, &s.room);
         if (scene->slot) moving_copies_add(&s);
         fits = copies_choose(&s);
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Chooses the copies that leave a full machine for a copy that is tied to a replicated volume there. Pure.
+ * Chooses the copies that leave a full machine for a waiting copy that needs to run there. Pure.
  *
  * The planner and `conclave doctor --survives` both ask here, so the prediction follows the leader's own rule. A plan
  * is all or nothing: no copy moves unless the waiting copy fits afterwards, and each has a machine to go to. */
@@ -18,13 +18,14 @@ struct displacement_scene {
     /* A copy that depends on the waiting service may never become ready without it. If this is true, such copies are
      * tried after all others. Otherwise they stay. */
     bool tries_dependents;
-    bool needs_images; /* A copy stays if its target would have to pull the image. */
+    bool own_role_only; /* The waiting copy has not failed over, so it can only count on evicting tasks of its role. */
+    bool needs_images;  /* A copy stays if its target would have to pull the image. */
     /* Sets what a new copy could get on the agent, counting all preemptible tasks as free. Returns false if the agent
      * takes no copies. */
     bool (*room_of)(void *ctx, const struct agent *agent, struct resources *ret);
     /* Whether a copy of the version could start on the agent without a pull. Such a target is preferred. */
     bool (*has_image)(void *ctx, const struct version *version, const struct agent *agent);
-    /* Whether the slot's copy is already part of another plan. May be NULL. */
+    /* Whether the slot's copy must stay, for example because it is part of another plan. May be NULL. */
     bool (*is_taken)(void *ctx, const struct slot *slot);
     void *ctx;
 };

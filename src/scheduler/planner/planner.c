@@ -45,6 +45,7 @@ static struct service_note *note_follow(struct planner *p, const struct service 
         queue_init(&note->singles);
         pull_targets_init(&note->pulls);
     }
+    precedence_follow(p, service);
     if (note->held_by != service->held_by) walk_begin(p, note);
     note->held_by = service->held_by;
     if (note->revision == service->revision && note->phase == service->phase && note->proven == service->proven)
@@ -53,6 +54,7 @@ static struct service_note *note_follow(struct planner *p, const struct service 
         wants_drop(note);
         note->retry_ms = note->zone_ms = 0;
         note->surplus = (struct surplus){0};
+        note->room = (struct room_request){0};
         note->cold = (struct cold_wait){0};
         census_clear(&note->census);
     }
@@ -76,6 +78,7 @@ static void note_free(struct planner *p, struct service_note *note) {
     pull_targets_done(&note->pulls);
     group_counts_done(note);
     (void)bits_drop(&p->mounting, note->number);
+    (void)bits_drop(&p->contenders, note->number);
     slab_drop(&p->services, note->number);
 }
 
@@ -91,6 +94,7 @@ static void slot_follow(struct planner *p, const struct slot *slot) {
     p->volumes_changed |= state_quota_roles(p->view.state) && state_version(p->view.state, slot->version)->keeps_files;
     zone_slot_follow(p, note, slot->number);
     group_slot_follow(p, note, slot->number);
+    if (slot->task && !copy_unreachable(p->view.state, slot->task)) room_request_fulfill(note, slot);
     want_leave(p, note, slot->number);
     slot_mark(p, note, slot->number);
 }
@@ -167,6 +171,8 @@ void planner_lead(struct planner *p, bool leads) {
     bits_clear(&p->due);
     bits_clear(&p->mounting);
     bits_clear(&p->needed);
+    bits_clear(&p->contenders);
+    bits_clear(&p->room_seekers);
     p->needed_until_ms = 0;
     p->reminders = (struct ranking){0};
     p->under_way = 0;
@@ -212,7 +218,7 @@ static bool volumes_due(const struct planner *p) {
 }
 
 bool planner_busy(const struct planner *p) {
-    if (p->reservations_loading || p->reservations_stale || zones_due(p)) return true;
+    if (p->reservations_loading || p->reservations_stale || zones_due(p) || room_requests_due(p)) return true;
     return (p->due.count > 0 && p->under_way < PLANNER_UNDER_WAY_MAX) || reminder_due(p) || volumes_due(p);
 }
 
@@ -252,6 +258,7 @@ void planner_run(struct planner *p) {
     reminders_run(p);
     if (!zones_run(p)) return;
     volumes_run(p);
+    room_requests_run(p);
     for (; p->work > 0 && p->due.count > 0 && p->under_way < PLANNER_UNDER_WAY_MAX; p->work -= WORK_SERVICE) {
         uint64_t number = bits_take(&p->due, &p->due_at);
         const struct service *service = state_service(p->view.state, number);

@@ -15,6 +15,9 @@
  *   standby_images.c  images on the machines that would take over a copy
  *   sequence.c     the order of a stack at a cold start, and when it ends
  *   stranded.c     room for a copy that has failed over, or a failback
+ *   precedence.c   constrained services are placed first
+ *   room_requests.c    stateless copies make room for them
+ *   volume_affinity.c  the new local volumes of a stack prefer one machine
  *   slot_reservations.c        the room that a slot keeps between two copies
  *   suspicion.c    the rule for a machine on which work fails that succeeds elsewhere; batches have it too
  *   suspects.c     such machines of each service and job
@@ -54,6 +57,7 @@ struct planner_view {
     bool (*linked)(void *ctx, uint32_t agent);                   /* it has a link, so it would tell of its tasks */
     bool (*heard)(void *ctx, uint32_t agent, uint64_t since_ms); /* its link has shown life since that mono_ms */
     uint32_t (*places)(void *ctx, uint32_t agent);               /* as in struct pool_view */
+    bool (*relieves)(void *ctx, const struct task *copy);        /* agents_relieved_by; may be NULL */
     bool (*zone)(void *ctx, const char *name, const struct zone **ret);
     bool (*opens)(void *ctx, const struct version *version); /* the leader has the keys of its secrets */
     /* Returns 0 if the command is under way. It is applied, and planner_settle follows, when planner_run or pool_run

@@ -8,6 +8,9 @@
 #include "base/slab.h"
 #include "scheduler/planner/groups.h"
 #include "scheduler/planner/planner.h"
+#include "scheduler/planner/precedence.h"
+#include "scheduler/planner/room_requests.h"
+#include "scheduler/planner/volume_affinity.h"
 #include "scheduler/pool/demand.h"
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/volumes/homes.h"
@@ -107,6 +110,9 @@ struct service_note {
     struct census census;
     struct cold_wait cold;
     struct pull_targets pulls;
+    struct precedence precedence;
+    struct room_request room;
+    struct volume_launch volume_launch;
     uint64_t port_wait_version, port_wait_ms; /* port_wait.c: the version that waits, and since when */
     uint64_t handover_ms;                     /* when handover_holds last searched */
     bool hands_over;                          /* its result */
@@ -124,6 +130,7 @@ struct service_note {
     uint32_t claiming;     /* commands that give a slot its volumes; no other slot may choose one meanwhile */
     struct queue groups;   /* struct want.in_service: shared by slots */
     struct queue singles;  /* likewise: of one slot */
+    bool singles_turn;     /* wants_take_turn */
     bool barred;           /* one of those is kept from a machine for a time */
     uint64_t retry_ms, zone_ms, unbar_ms;
     struct reminder reminder;
@@ -153,6 +160,13 @@ struct planner {
     /* sequence.c */
     struct bits needed;       /* services on which one depends that is ending */
     uint64_t needed_until_ms; /* from when they are found anew */
+
+    /* precedence.c */
+    struct bits contenders; /* services that may be constrained and lack a copy */
+
+    /* room_requests.c */
+    struct bits room_seekers; /* services with a slot that may be waiting for a machine */
+    uint64_t room_at, room_ms;
 
     /* stranded.c */
     struct slab_table standby_needs; /* struct resources, by agent: what the writers of its secondaries need */
@@ -211,6 +225,10 @@ bool want_join(struct planner *p, struct service_note *note, const struct slot *
 void want_leave(struct planner *p, struct service_note *note, uint64_t slot);
 bool want_has(const struct planner *p, const struct service_note *note, uint64_t slot);
 bool want_is_parked(const struct planner *p, const struct service_note *note, uint64_t slot); /* no machine takes it */
+/* Whether the slot has a want that would accept the agent, apart from constraints and resources. */
+bool want_admits(struct planner *p, struct service_note *note, uint64_t slot, const struct agent *agent);
+/* Returns a waiting slot, or 0. Repeated calls go through the service's wants in turn. */
+uint64_t wants_take_turn(struct service_note *note);
 /* Whether some machine would take the successor of the slot's copy. */
 bool want_probe(struct planner *p, struct service_note *note, const struct slot *slot);
 /* Ranks the agent as the slot's launch will after its old copy has stopped. `planned` other copies will go there. */
@@ -251,6 +269,9 @@ bool handover_holds(struct planner *p, struct service_note *note, const struct s
 /* stranded.c */
 /* Call it for a slot whose launch is due, and that has a home. True: call it again after POLL_MS. */
 bool stranded_help(struct planner *p, struct service_note *note, const struct slot *slot, const struct home *home);
+struct displacement;
+/* Proposes those moves of the plan that have not begun. */
+void displacement_propose(struct planner *p, const struct displacement *plan, const struct slot *waiting);
 /* Whether one more copy, after `planned` others of the version, would leave too little for a failover to the agent. */
 bool takes_standby_room(struct planner *p, const struct version *version, const struct agent *agent, uint32_t planned);
 void standby_needs_clear(struct planner *p);

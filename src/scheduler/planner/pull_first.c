@@ -100,6 +100,8 @@ static const struct agent *target_search(struct planner *p, struct service_note 
                                          struct pull_target *target) {
     const struct state *state = p->view.state;
     const struct agent *current = state_agent(state, state_task(state, slot->old_task)->agent), *best = current;
+    const struct agent *beside_volumes = state_agent(state, volume_affinity_find(p, slot).agent);
+    if (beside_volumes && target_rank(p, note, slot, beside_volumes) == 0) return beside_volumes;
     uint64_t best_rank = target_rank(p, note, slot, current);
     if (best_rank == 0) return current;
     uint32_t weight = judgement_weight(state_version(state, slot->version)->parsed);

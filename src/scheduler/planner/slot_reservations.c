@@ -72,9 +72,13 @@ static const struct agent *reservation_agent(const struct planner *p, const stru
 
 /* Displaced copies end one by one, and nobody else may take what they leave. Only the leader has this reservation. */
 static bool room_reserve(struct planner *p, const struct slot *slot) {
-    const struct slot_note *own = slot ? slab_get(&p->slots, slot->number) : NULL;
-    if (!own || !own->stranded.room_on || !slot_lacks_copy(p->view.state, slot)) return false;
-    pool_slot_reserve(p->view.pool, slot->number, slot->service, own->stranded.room_on,
+    if (!slot_awaits_room(p->view.state, slot)) return false;
+    const struct slot_note *own = slab_get(&p->slots, slot->number);
+    const struct service_note *note = slab_get(&p->services, slot->service);
+    uint32_t agent = own ? own->stranded.room_on : 0;
+    if (!agent && note && note->room.slot == slot->number) agent = note->room.agent;
+    if (!agent) return false;
+    pool_slot_reserve(p->view.pool, slot->number, slot->service, agent,
                       &state_version(p->view.state, slot->version)->policy.need);
     return true;
 }

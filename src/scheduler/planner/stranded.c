@@ -63,6 +63,13 @@ static void moves_propose(struct planner *p, const struct displacement *plan, co
         (struct planner_ticket){0});
 }
 
+void displacement_propose(struct planner *p, const struct displacement *plan, const struct slot *waiting) {
+    for (const struct displaced_copy *c = plan->copies; c < plan->copies + plan->count; c++) {
+        if (c->target) slot_note_make(p, c->slot->service, c->slot->number)->displaced_to = c->target->number;
+        if (!c->slot->room_for) moves_propose(p, plan, state_service(p->view.state, c->slot->service), waiting->number);
+    }
+}
+
 /* Returns whether the slot will have room on the agent. */
 static bool room_make(struct planner *p, const struct slot *slot, const struct agent *home) {
     const struct state *state = p->view.state;
@@ -78,10 +85,7 @@ static bool room_make(struct planner *p, const struct slot *slot, const struct a
     struct displacement plan;
     bool fits = displacement_plan(&scene, &plan);
     p->work -= WORK_MACHINE * (plan.judgements + 1);
-    for (const struct displaced_copy *c = plan.copies; fits && c < plan.copies + plan.count; c++) {
-        if (c->target) slot_note_make(p, c->slot->service, c->slot->number)->displaced_to = c->target->number;
-        if (!c->slot->room_for) moves_propose(p, &plan, state_service(state, c->slot->service), slot->number);
-    }
+    if (fits) displacement_propose(p, &plan, slot);
     return fits;
 }
 

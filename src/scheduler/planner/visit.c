@@ -7,6 +7,7 @@
 #include "scheduler/planner/port_wait.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/push_wait.h"
+#include "scheduler/planner/relief.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/points/migrations.h"
@@ -106,14 +107,18 @@ static bool fits_in_old_place(const struct visit *v, const struct slot *slot) {
     judgement_count(v, slot);
     const struct agent *agent = state_agent(v->state, old->agent);
     const struct version *version = state_version(v->state, slot->version);
-    return fits_after_all(v, slot, agent, placement_judge(v->state, version, agent, places_of(v, old->agent) > 0, old));
+    bool ready = relief_agent_ready(&v->planner->view, slot, old->agent);
+    return fits_after_all(v, slot, agent, placement_judge(v->state, version, agent, ready, old));
 }
 
 static bool home_takes(struct visit *v, const struct slot *slot, const struct home *home) {
     if (home->kind != HOME_AT) return false;
-    bool ready = home->agent && places_of(v, home->agent->number) > 0;
+    bool ready = home->agent && relief_agent_ready(&v->planner->view, slot, home->agent->number);
     judgement_count(v, slot);
-    return fits_after_all(v, slot, home->agent, placement_at_home(v->state, slot, home, ready));
+    const struct placement why = placement_at_home(v->state, slot, home, ready);
+    if (fits_after_all(v, slot, home->agent, why)) return true;
+    if (why.misfit == MISFIT_FULL) room_request_for_update(v->planner, v->note, slot);
+    return false;
 }
 
 /* Whether the new copy could start if the old one ended first, in its place or in its part of the role's limit. */
@@ -233,6 +238,7 @@ static bool key_missing(const struct visit *v, const struct slot *slot, enum ste
 
 static bool step_waits(struct visit *v, const struct slot *slot, enum step step) {
     if (home_holds(v, slot, step)) return true;
+    if (step == STEP_begin && relief_goes_first(&v->planner->view, slot, v->planner->now.cluster_ms)) return true;
     if (step == STEP_retire)
         return (slot->task || slot->old_task) &&
                (end_holds(v->planner, v->service) || handover_holds(v->planner, v->note, v->service));

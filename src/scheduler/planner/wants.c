@@ -31,6 +31,9 @@
 #define RANK_AVOIDED    (UINT64_C(1) << 40)
 #define RANK_FOREIGN    (UINT64_C(1) << 41)
 
+#define AVOIDANCES_MIN 16
+#define AVOIDANCE_WORK 20000
+
 enum want_kind {
     WANT_PLAIN,
     WANT_SUCCESSOR, /* of a copy that is being replaced */
@@ -55,6 +58,11 @@ struct want {
     uint64_t cursor; /* the next slot is the one behind it */
     uint64_t own;    /* the slot, if it is not shared */
     struct queue in_service;
+    /* of the last search */
+    struct volume_affinity affinity;
+    struct rivals rivals;
+    uint64_t searched_ms;
+    uint64_t avoidances_left;
 };
 
 static const struct slot *next_slot(const struct want *w) {
@@ -129,6 +137,29 @@ static uint64_t image_rank(const struct want *w, const struct slot *slot, const 
     return w->pulled_on && w->pulled_on != agent->number ? RANK_MINOR : 0;
 }
 
+/* A copy that fails over, or for which resources have been set aside, gives way to nobody. */
+static uint32_t want_prepare(void *ctx) {
+    struct want *w = ctx;
+    const struct slot *slot = next_slot(w);
+    w->rivals = (struct rivals){0};
+    w->searched_ms = w->planner->now.mono_ms;
+    if (!slot || w->pinned) return 0;
+    if (!w->own && !w->fails_over && !demand_nominated(w->demand))
+        rivals_find(w->planner, w->note, w->version, &w->rivals);
+    w->avoidances_left = AVOIDANCES_MIN + AVOIDANCE_WORK / state_service_count(w->planner->view.state);
+    w->affinity = volume_affinity_find(w->planner, slot);
+    return w->affinity.agent;
+}
+
+/* Each avoided machine makes the search longer, and to rank one may take a pass over all services. */
+static uint64_t stack_rank(struct want *w, const struct agent *agent) {
+    if (w->avoidances_left == 0) return 0;
+    bool avoided = volume_affinity_avoids(w->planner, &w->affinity, agent) ||
+                   rivals_need_agent(w->planner, &w->rivals, w->version, agent);
+    w->avoidances_left -= avoided;
+    return avoided ? RANK_MINOR : 0;
+}
+
 static uint64_t want_rank(void *ctx, const struct agent *agent) {
     struct want *w = ctx;
     const struct planner *p = w->planner;
@@ -152,7 +183,7 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
     if (!w->pinned && !group_admits(w->note, w->version, agent, &grouped)) return RANK_NEVER;
     /* Any other machine may be the one that was planned for another displaced copy. */
     if (w->leaves && w->pulled_on) return w->pulled_on == agent->number ? 0 : RANK_AVOIDED;
-    return preference_rank(w, slot, agent, promised, grouped) | image_rank(w, slot, agent);
+    return preference_rank(w, slot, agent, promised, grouped) | image_rank(w, slot, agent) | stack_rank(w, agent);
 }
 
 /* The old copy may be what makes a placement rule refuse the agent, so a refusal only ranks it last. */
@@ -206,6 +237,7 @@ static void launch_propose(struct want *w, const struct slot *slot, const struct
         CHECK(pool_allocate(w->demand, slot->service, agent->number, taken)->number == ticket.offer);
         zone_slot_set(p, w->note, slot->number, agent);
         group_slot_set(p, w->note, slot, agent);
+        if (!w->pinned) volume_affinity_note_launch(p, slot, agent);
     }
     arena_done(&arena);
 }
@@ -222,7 +254,9 @@ static bool want_grant(void *ctx, const struct agent *agent, const struct resour
     bool claims = false;
     if (p->under_way >= PLANNER_UNDER_WAY_MAX) return false;
     bool due = is_still_due(w, slot, agent, &claims);
-    if (due && resources_need_take_from(&w->version->policy.need, free_now, hash64_of(seed, sizeof seed), &taken))
+    if (due && w->searched_ms == p->now.mono_ms && rivals_go_first(p, note, &w->rivals, w->version, agent))
+        service_retry_later(p, note);
+    else if (due && resources_need_take_from(&w->version->policy.need, free_now, hash64_of(seed, sizeof seed), &taken))
         launch_propose(w, slot, agent, &taken, claims);
     else if (due)
         (void)planner_propose(p, note, NULL, (struct planner_ticket){0});
@@ -252,7 +286,8 @@ static struct want *want_new(struct planner *p, struct service_note *note, const
                                        .pinned = w->pinned,
                                        .fails_over = w->fails_over,
                                        .grows = w->grows,
-                                       .service = note->number};
+                                       .service = note->number,
+                                       .prepare = want_prepare};
     w->demand = demand_new(p->view.pool, &terms, &callbacks, w);
     queue_push(w->own ? &note->singles : &note->groups, &w->in_service);
     p->work -= WORK_MACHINE;
@@ -296,6 +331,11 @@ bool want_is_parked(const struct planner *p, const struct service_note *note, ui
     return w && demand_unschedulable(w->demand);
 }
 
+bool want_admits(struct planner *p, struct service_note *note, uint64_t slot, const struct agent *agent) {
+    struct want *w = want_of(p, note, slot);
+    return w && want_rank(w, agent) != RANK_NEVER;
+}
+
 void want_leave(struct planner *p, struct service_note *note, uint64_t slot) {
     struct want *w = want_of(p, note, slot);
     struct slot_note *own = slab_get(&p->slots, slot);
@@ -336,6 +376,7 @@ bool want_join(struct planner *p, struct service_note *note, const struct slot *
     like.leaves = displaced ? displaced->agent : 0;
     like.fails_over = home ? follows_replica(p->view.state, slot)
                            : like.kind == WANT_STAND_IN && spec_has_failover(like.version->parsed);
+    if (!like.leaves) room_request_open(p, note);
     struct want *w = want_of(p, note, slot->number);
     if (w && w->leaves == like.leaves && w->fails_over == like.fails_over && w->version == like.version &&
         w->kind == like.kind && w->claim == like.claim && w->pinned == like.pinned && w->flees_ms == like.flees_ms &&
@@ -367,6 +408,23 @@ uint64_t wants_plain(const struct service_note *note) {
         if (w->kind == WANT_PLAIN) count += w->slots.count - demand_nominated(w->demand);
     }
     return count;
+}
+
+static uint64_t list_take_turn(struct queue *list) {
+    for (struct queue *q = list->next; q != list; q = q->next) {
+        const struct want *w = QUEUE_ENTRY(q, struct want, in_service);
+        if (w->slots.count == 0) continue;
+        queue_remove(q);
+        queue_push(list, q);
+        return bits_next(&w->slots, 0);
+    }
+    return 0;
+}
+
+uint64_t wants_take_turn(struct service_note *note) {
+    note->singles_turn = !note->singles_turn;
+    uint64_t slot = list_take_turn(note->singles_turn ? &note->singles : &note->groups);
+    return slot ? slot : list_take_turn(note->singles_turn ? &note->groups : &note->singles);
 }
 
 void wants_retry(struct service_note *note) {

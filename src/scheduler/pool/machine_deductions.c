@@ -45,6 +45,11 @@ void deductions_apply(const struct pool *pool, const struct machine *m, const st
     resources_done(&reserved);
 }
 
+void pool_deduct_promised(const struct pool *pool, uint32_t agent, struct resources *from) {
+    const struct machine *m = machine_get(pool, agent);
+    if (m) deductions_apply(pool, m, &(struct deductions){.with_offers = true}, from);
+}
+
 void machine_available(const struct pool *pool, const struct machine *m, const struct demand *demand, bool with_offers,
                        struct resources *ret) {
     agent_free_resources(machine_agent(pool, m), ret);

@@ -234,6 +234,14 @@ static bool seed_is_enough(const struct search *s, const struct machine *seed, e
     return machine_flag(&seed->serving, SERVE_TASK_ENDED) && s->score.rank == 0 && !demand_is_searching(s->demand);
 }
 
+/* The favorite is worth waiting for the answer to an offer, but any rank above 0 leads to a regular search. */
+static bool favorite_fits(struct search *s) {
+    uint32_t favorite = s->demand->prepare ? s->demand->prepare(s->demand->ctx) : 0;
+    if (!favorite || !bits_has(index_agents(&s->pool->index), favorite)) return false;
+    return consider(s, machine_get(s->pool, favorite)) != VERDICT_UNFIT && s->score.rank == (uint64_t)s->best.offered
+                                                                                                << 1;
+}
+
 bool packing_choose(struct pool *pool, struct demand *demand, struct packing_terms terms, struct choice *ret) {
     struct machine *seed = terms.seed;
     struct search s = {.pool = pool,
@@ -242,6 +250,10 @@ bool packing_choose(struct pool *pool, struct demand *demand, struct packing_ter
                        .at_once = terms.at_once,
                        .beyond_quota = terms.beyond_quota,
                        .out_of_turn = !seed && demand->shape->leaf->of_batches};
+    if (favorite_fits(&s)) {
+        *ret = s.best;
+        return true;
+    }
     bool over = true;
     bool settled = seed && seed_is_enough(&s, seed, consider(&s, seed));
     if (demand->preferred && demand->preferred != seed) (void)consider(&s, demand->preferred);

@@ -19,7 +19,7 @@ static bool reason_is(const struct diagnosis *d, const char *code) {
 
 static bool lacks_capacity(const struct diagnosis *d) {
     return reason_is(d, SERVICE_REASON_UNPLACEABLE) || reason_is(d, SERVICE_REASON_QUOTA_EXCEEDED) ||
-           reason_is(d, SERVICE_REASON_CLUSTER_FULL);
+           reason_is(d, SERVICE_REASON_CLUSTER_FULL) || reason_is(d, SERVICE_REASON_MAKING_ROOM);
 }
 
 /* Whether the reason so far says nothing about why the existing copies do not work. */

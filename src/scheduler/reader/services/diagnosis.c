@@ -16,6 +16,7 @@
 #include "scheduler/reader/services/needs.h"
 #include "scheduler/reader/services/order_reasons.h"
 #include "scheduler/reader/services/pull_reasons.h"
+#include "scheduler/reader/services/room_reasons.h"
 #include "scheduler/reader/services/spread.h"
 #include "scheduler/reader/services/uptimes.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
@@ -262,6 +263,11 @@ static const char *placing_trouble(const struct exam *e) {
     e->d->misfits = malloc(sizeof misfits);
     if (e->d->misfits) *e->d->misfits = misfits;
     return "waiting";
+}
+
+static const char *room_trouble(const struct exam *e) {
+    if (!e->due.example && !e->homebound.example) return NULL;
+    return room_wait_say(e->view->state, e->service, e->budget, &e->d->reason) ? "waiting" : NULL;
 }
 
 static const char *home_trouble(const struct exam *e) {
@@ -639,6 +645,7 @@ static const char *status_of(const struct exam *e) {
     } troubles[] = {
         {key_trouble, SERVICE_REASON_SECRET_KEY_LOST},
         {order_trouble, SERVICE_REASON_DEPENDENCY_BLOCKED},
+        {room_trouble, SERVICE_REASON_MAKING_ROOM},
         {home_trouble, SERVICE_REASON_VOLUME_UNAVAILABLE},
         {pull_trouble, SERVICE_REASON_PULL_FAILED},
         {stuck_trouble, SERVICE_REASON_UPDATE_STUCK},

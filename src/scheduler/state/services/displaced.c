@@ -11,6 +11,12 @@ bool slot_lacks_copy(const struct state *state, const struct slot *slot) {
            slot_wanted(state_service(state, slot->service), slot);
 }
 
+bool slot_awaits_room(const struct state *state, const struct slot *slot) {
+    if (!slot || !slot->old_task) return slot_lacks_copy(state, slot);
+    if (state_config(state)->level < ROOM_FOR_UPDATES_LEVEL || slot->task || slot->result != SLOT_OPEN) return false;
+    return slot->version != slot->old_version && slot_wanted(state_service(state, slot->service), slot);
+}
+
 bool version_is_movable(const struct state *state, const struct version *version) {
     const struct service *service = state_service(state, version->service);
     const struct policy *policy = &version->policy;

@@ -248,7 +248,7 @@ static bool stops_first(const struct look *l) {
 /* Whether the copy was to leave a machine that is no longer being drained, or on which nobody waits for room. */
 static bool drain_called_off(const struct look *l) {
     const struct slot *slot = l->slot;
-    if (slot->room_for && slot_lacks_copy(l->state, state_slot(l->state, slot->room_for))) return false;
+    if (slot->room_for && slot_awaits_room(l->state, state_slot(l->state, slot->room_for))) return false;
     return slot->old_version == slot->version && lives_on(l, slot->old_task) &&
            !on_drained_machine(l, slot->old_task) && !goes_with_host(l, slot->old_task);
 }
