@@ -5,5 +5,6 @@ conclave_fuzzer(fuzz_output_times SOURCES fuzz_output_times.c LIBS conclave_agen
 conclave_fuzzer(fuzz_volume_files SOURCES fuzz_volume_files.c LIBS conclave_volume_disk conclave_wire)
 conclave_fuzzer(fuzz_replica_files SOURCES fuzz_replica_files.c LIBS conclave_replica_common)
 conclave_fuzzer(fuzz_runtime_exec SOURCES fuzz_runtime_exec.c LIBS conclave_agent_shim)
+conclave_fuzzer(fuzz_proc_lines SOURCES fuzz_proc_lines.c LIBS conclave_agent_shortages)
 conclave_fuzzer(fuzz_gpus SOURCES fuzz_gpus.c LIBS conclave_agent_task)
 conclave_fuzzer(fuzz_tcp_listeners SOURCES fuzz_tcp_listeners.c LIBS conclave_agent_task)

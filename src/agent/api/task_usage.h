@@ -5,6 +5,7 @@
 #define CONCLAVE_AGENT_API_TASK_USAGE_H
 
 #include "agent/common/cgroup.h"
+#include "agent/host/process_list.h"
 
 struct task_usage {
     uint32_t processes, threads;
@@ -18,10 +19,6 @@ struct task_shim {
     pid_t pid;
     uint64_t user_before, system_before; /* ticks that went into the preparation, and are not the task's */
 };
-
-struct process_list;                          /* all processes of the host at one moment */
-struct process_list *process_list_read(void); /* NULL: /proc cannot be read, or memory is short */
-void process_list_free(struct process_list *list);
 
 /* False: the shim has ended. */
 bool task_usage_measure(struct process_list *list, const struct task_shim *shim, const struct cgroup_host *groups,

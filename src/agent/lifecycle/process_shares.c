@@ -17,7 +17,7 @@ struct usage {
     uint64_t tenant_id, processes;
 };
 
-static const char *base_of(const struct cgroup_host *groups) {
+const char *process_shares_group(const struct cgroup_host *groups) {
     for (size_t i = 0; groups->use[CGROUP_PIDS] == CGROUP_USED && i < groups->n; i++)
         if (groups->version == 2 || !strcmp(groups->base[i].controller, "pids")) return groups->base[i].dir;
     return NULL;
@@ -73,7 +73,7 @@ static void largest_trim(const struct usage *all, size_t count, uint64_t limit,
 
 void process_shares_enforce(const struct cgroup_host *groups, const struct task_table *tasks,
                             void (*evict)(void *ctx, struct instance *task), void *ctx) {
-    const char *base = task_table_count(tasks) ? base_of(groups) : NULL;
+    const char *base = task_table_count(tasks) ? process_shares_group(groups) : NULL;
     uint64_t limit = base ? number_read(base, ".", "pids.max") : 0;
     if (!limit || number_read(base, ".", "pids.current") * 100 < limit * FULL_PERCENT) return;
     struct usage *all = calloc(task_table_count(tasks), sizeof *all);

@@ -7,6 +7,9 @@
 #include "agent/common/cgroup.h"
 #include "agent/store/task_table.h"
 
+/* Returns the directory of that parent cgroup, or NULL without the pids controller. */
+const char *process_shares_group(const struct cgroup_host *groups);
+
 /* Call it each second. While the shared limit is nearly reached, it passes the largest confined tasks of roles that
  * exceed their share to `evict`, which must kill them at once. */
 void process_shares_enforce(const struct cgroup_host *groups, const struct task_table *tasks,

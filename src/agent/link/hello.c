@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/task/shortage_report.h"
 #include "base/clock.h"
 #include "base/version.h"
 #include "mesos/v1/mesos.pb-c.h"
@@ -196,6 +197,23 @@ int hello_make(const struct agent_profile *profile, const struct store *store, c
     return rc;
 }
 
+struct floating_ip_messages {
+    Conclave__Link__FloatingIp items[HOST_FLOATING_IPS_MAX], *pointers[HOST_FLOATING_IPS_MAX];
+};
+
+static void floating_ips_describe(const struct host_floating_ips *ips, struct floating_ip_messages *messages,
+                                  Conclave__Link__Condition *condition) {
+    for (size_t i = 0; i < ips->count; i++) {
+        Conclave__Link__FloatingIp *message = messages->pointers[i] = &messages->items[i];
+        conclave__link__floating_ip__init(message);
+        message->address = ips->items[i].address;
+        message->held = ips->items[i].held;
+        if (*ips->items[i].problem) message->problem = unconst(ips->items[i].problem);
+    }
+    condition->floating_ips = messages->pointers;
+    condition->n_floating_ips = ips->count;
+}
+
 int condition_make(const struct agent_profile *profile, const struct engine *engine, const struct fabric *fabric,
                    const struct stall_verdict *stall, struct buf *ret) {
     const struct room *room = engine_room(engine);
@@ -212,13 +230,15 @@ int condition_make(const struct agent_profile *profile, const struct engine *eng
         condition.has_blocked_ms = stall->blocked_ms != 0;
         condition.blocked_ms = stall->blocked_ms;
     }
-    for (int i = 0; i < ROOM_LACKS && condition.n_alarms < ROOM_ALARMS_MAX; i++) {
-        if (!room->lacks[i]) continue;
+    struct shortage_alarm of_host[ROOM_ALARMS_MAX];
+    size_t host_count = shortage_alarms(profile->shortages, room, of_host);
+    for (size_t i = 0; i < host_count && condition.n_alarms < ROOM_ALARMS_MAX; i++) {
         Conclave__Link__Alarm *alarm = &alarms[condition.n_alarms];
         conclave__link__alarm__init(alarm);
-        alarm->code = unconst(room_code((enum room_lack)i));
-        alarm->text = unconst(room->texts[i]);
-        alarm->next = unconst(room_next((enum room_lack)i));
+        alarm->code = unconst(of_host[i].code);
+        alarm->text = of_host[i].text;
+        alarm->next = unconst(of_host[i].next);
+        if (*of_host[i].long_next) alarm->long_next = of_host[i].long_next;
         pointers[condition.n_alarms++] = alarm;
     }
     char lost[160];
@@ -233,6 +253,15 @@ int condition_make(const struct agent_profile *profile, const struct engine *eng
                               "/etc/conclave/conclave.conf and run systemctl restart conclave-agent");
         pointers[condition.n_alarms++] = alarm;
     }
+    for (size_t i = 0; i < HOST_ALARMS && condition.n_alarms < ROOM_ALARMS_MAX; i++) {
+        if (!profile->alarms[i].code) continue;
+        Conclave__Link__Alarm *alarm = &alarms[condition.n_alarms];
+        conclave__link__alarm__init(alarm);
+        alarm->code = unconst(profile->alarms[i].code);
+        alarm->text = unconst(profile->alarms[i].text);
+        alarm->next = unconst(profile->alarms[i].next);
+        pointers[condition.n_alarms++] = alarm;
+    }
     size_t count = 0;
     const struct fabric_alarm *of_network = fabric ? fabric_alarms(fabric, &count) : NULL;
     for (size_t i = 0; i < count && condition.n_alarms < ROOM_ALARMS_MAX; i++) {
@@ -244,6 +273,11 @@ int condition_make(const struct agent_profile *profile, const struct engine *eng
         if (*of_network[i].long_next) alarm->long_next = unconst(of_network[i].long_next);
         pointers[condition.n_alarms++] = alarm;
     }
+    struct floating_ip_messages floating_ips;
+    floating_ips_describe(&profile->floating_ips, &floating_ips, &condition);
+    const char *relieving[RELIEVING_COPIES_MAX];
+    condition.n_relieving_copies = stalled ? 0 : shortage_relieving_copies(profile->shortages, room, relieving);
+    condition.relieving_copies = (char **)relieving;
     condition.alarms = pointers;
     condition.has_offers_nothing = 1;
     condition.offers_nothing = stalled || room_full(room);

@@ -4,6 +4,7 @@
 #define CONCLAVE_AGENT_LINK_HELLO_H
 
 #include "agent/engine/engine.h"
+#include "agent/link/floating_ips.h"
 #include "agent/link/master_link.h"
 #include "agent/stall/verdict.h"
 #include "agent/store/admission.h"
@@ -13,11 +14,19 @@
 
 #define ATTRIBUTES_MAX 64
 
+struct shortage_report;
+
 struct attribute { /* text; a value that is a number is sent as a scalar */
     char *name, *value;
 };
 
 /* How the agent presents itself. All pointers are borrowed. */
+struct host_alarm {
+    const char *code; /* NULL: it is not raised */
+    char text[200], next[400];
+};
+enum { HOST_MOUNT_MISSING, HOST_MOUNT_CHANGED, HOST_ORPHANS, HOST_ALARMS };
+
 struct agent_profile {
     const char *hostname;
     const char *endpoint; /* HOST:PORT where others reach its HTTP server. */
@@ -27,9 +36,12 @@ struct agent_profile {
     struct fault_domain domain;
     const struct resources *offered; /* They may change. The owner then drops the link, and a new Hello follows. */
     const struct containment *containment;
-    const struct host_admission *admission; /* may be NULL */
-    const uint8_t *cluster_id;              /* The 16 bytes that the agent is pinned to, or NULL. */
+    const struct host_admission *admission;  /* may be NULL */
+    const struct shortage_report *shortages; /* may be NULL */
+    const uint8_t *cluster_id;               /* The 16 bytes that the agent is pinned to, or NULL. */
+    struct host_floating_ips floating_ips;
     uint32_t tasks_max;
+    struct host_alarm alarms[HOST_ALARMS];
     bool ephemeral;
     bool runs_drills;
     bool address_lost; /* The host no longer has the address in `endpoint`. */

@@ -50,6 +50,18 @@ static uint64_t least(uint64_t a, uint64_t b) {
     return a < b ? a : b;
 }
 
+uint64_t room_disk_threshold(uint64_t total_bytes) {
+    return least(ROOM_DISK_FULL, total_bytes / 20);
+}
+
+uint64_t room_inodes_threshold(uint64_t total_inodes) {
+    return least(ROOM_INODES_FULL, total_inodes / 20);
+}
+
+uint64_t room_memory_threshold_mb(uint64_t total_mb) {
+    return least(ROOM_MEMORY_MB, total_mb / 20);
+}
+
 /* Notes whether there is this lack; the text stays as it was at the beginning. */
 static bool set(struct room *r, enum room_lack lack, bool now, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
@@ -66,8 +78,7 @@ static bool set(struct room *r, enum room_lack lack, bool now, const char *fmt, 
 }
 
 static bool disk_judge(struct room *r, const struct room_facts *f) {
-    uint64_t full = least(ROOM_DISK_FULL, f->disk_total / 20),
-             inodes_full = least(ROOM_INODES_FULL, f->inodes_total / 20);
+    uint64_t full = room_disk_threshold(f->disk_total), inodes_full = room_inodes_threshold(f->inodes_total);
     unsigned times = r->lacks[ROOM_DISK] ? 2 : 1; /* it ends at twice the room that it begins at */
     bool inodes = f->inodes_total && f->inodes_free < inodes_full * times;
     r->disk_short = f->disk_free < least(ROOM_DISK_SHORT, f->disk_total / 10) || inodes;
@@ -81,7 +92,7 @@ static bool disk_judge(struct room *r, const struct room_facts *f) {
 
 /* Reservations do not tell this: other programs use the host too, and a task may use more than it has reserved. */
 static bool memory_judge(struct room *r, const struct room_facts *f) {
-    uint64_t wanted_mb = least(ROOM_MEMORY_MB, f->memory_mb / 20) * (r->lacks[ROOM_MEMORY] ? 2 : 1);
+    uint64_t wanted_mb = room_memory_threshold_mb(f->memory_mb) * (r->lacks[ROOM_MEMORY] ? 2 : 1);
     return set(r, ROOM_MEMORY, f->memory_free_mb < wanted_mb,
                "%" PRIu64 " of %" PRIu64 " MB of host memory are available", f->memory_free_mb, f->memory_mb);
 }

@@ -78,6 +78,11 @@ bool room_full(const struct room *r);
 void room_start_failed(struct room *r, const char *why, uint64_t now_ms);
 void room_start_done(struct room *r);
 
+/* The free amounts below which a shortage begins. It ends at twice as much. */
+uint64_t room_disk_threshold(uint64_t total_bytes);
+uint64_t room_inodes_threshold(uint64_t total_inodes);
+uint64_t room_memory_threshold_mb(uint64_t total_mb);
+
 /* The alarm's code, and what an operator can do. */
 const char *room_code(enum room_lack lack);
 const char *room_next(enum room_lack lack);

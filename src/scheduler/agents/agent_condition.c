@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/hash.h"
 #include "conclave/link.pb-c.h"
 #include "wire/arena.h"
 #include "wire/protobuf.h"
@@ -21,6 +22,18 @@ static bool code_valid(const char *code) {
     return len > 0 && len <= CONDITION_CODE_MAX && strspn(code, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") == len;
 }
 
+static void floating_ips_take(const Conclave__Link__Condition *in, struct agent_condition *ret) {
+    for (size_t i = 0; i < in->n_floating_ips && i < CONDITION_IPS_MAX; i++) {
+        const Conclave__Link__FloatingIp *ip = in->floating_ips[i];
+        ret->floating_ip_count++;
+        ret->floating_ips[i].address = ip->address;
+        ret->floating_ips[i].held = ip->held;
+        if (!ip->problem || *ret->floating_ip_problem) continue;
+        ret->floating_ips[i].has_problem = true;
+        printable_copy(ret->floating_ip_problem, sizeof ret->floating_ip_problem, ip->problem);
+    }
+}
+
 static int take(const Conclave__Link__Condition *in, struct agent_condition *ret, struct err *err) {
     if (in->n_alarms > CONDITION_ALARMS_MAX)
         return err_set(err, ERR_LIMIT, "too many alarms in the agent's status report: %zu", in->n_alarms);
@@ -33,6 +46,7 @@ static int take(const Conclave__Link__Condition *in, struct agent_condition *ret
                                     .tasks_max = in->tasks_max,
                                     .blocked_ms = in->blocked_ms,
                                     .n = in->n_alarms};
+    floating_ips_take(in, ret);
     for (size_t i = 0; i < in->n_alarms; i++) {
         ret->disk_stalled |= !strcmp(in->alarms[i]->code, "AGENT_DISK_STALLED");
         printable_copy(ret->alarms[i].code, sizeof ret->alarms[i].code, in->alarms[i]->code);
@@ -40,7 +54,15 @@ static int take(const Conclave__Link__Condition *in, struct agent_condition *ret
         printable_copy(ret->alarms[i].next, sizeof ret->alarms[i].next,
                        in->alarms[i]->long_next ? in->alarms[i]->long_next : in->alarms[i]->next);
     }
+    for (size_t i = 0; i < in->n_relieving_copies && i < CONDITION_COPIES_MAX; i++)
+        ret->relieving[ret->relieving_count++] = hash64_of(in->relieving_copies[i], strlen(in->relieving_copies[i]));
     return 0;
+}
+
+bool agent_condition_relieved_by(const struct agent_condition *c, const char *task_id) {
+    for (size_t i = 0; c->offers_nothing && i < c->relieving_count; i++)
+        if (c->relieving[i] == hash64_of(task_id, strlen(task_id))) return true;
+    return false;
 }
 
 int agent_condition_decode(const uint8_t *payload, size_t len, struct agent_condition *ret, struct err *err) {

@@ -12,6 +12,8 @@
 
 #define CONDITION_ALARMS_MAX 8
 #define CONDITION_CODE_MAX   40
+#define CONDITION_COPIES_MAX 16
+#define CONDITION_IPS_MAX    4
 
 struct agent_condition {
     bool offers_nothing;
@@ -20,6 +22,14 @@ struct agent_condition {
     uint32_t tasks_max;       /* tasks that it can hold; 0: not known */
     uint32_t blocked_ms;      /* as in link.proto, when it arrived */
     uint64_t arrived_ms;      /* listening time; the leader sets it */
+    size_t floating_ip_count;
+    struct {
+        uint32_t address;
+        bool held, has_problem;
+    } floating_ips[CONDITION_IPS_MAX];
+    char floating_ip_problem[128]; /* Only the first problem is kept, because every link has this struct. */
+    size_t relieving_count;
+    uint64_t relieving[CONDITION_COPIES_MAX]; /* hashes of the first relieving_copies */
     size_t n;
     struct {
         char code[CONDITION_CODE_MAX + 1]; /* capital letters, digits, '_' */
@@ -29,6 +39,8 @@ struct agent_condition {
 
 /* ERR_PARSE; ERR_LIMIT: too many alarms; ERR_INVALID: a malformed code. */
 int agent_condition_decode(const uint8_t *payload, size_t len, struct agent_condition *ret, struct err *err);
+
+bool agent_condition_relieved_by(const struct agent_condition *c, const char *task_id);
 
 /* Copies as much as fits. Bytes that are not printable ASCII become '?'. */
 void printable_copy(char *ret, size_t size, const char *text);

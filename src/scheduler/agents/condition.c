@@ -50,6 +50,7 @@ void agents_condition_take(struct agents *a, struct agent_link *l, const uint8_t
         return;
     }
     l->condition = memcpy(kept, &now, size);
+    if (now.floating_ip_count && !a->census.floating_ips.count) (void)agents_census(a); /* starts their timers */
     agents_shutdown_follow(a, l); /* at once, because an agent without tasks is about to end */
     if (now.offers_nothing == before) return;
     l->condition_ms = clock_mono_ms();
@@ -59,6 +60,11 @@ void agents_condition_take(struct agents *a, struct agent_link *l, const uint8_t
 uint32_t agents_tasks_max(struct agents *a, uint32_t agent) {
     const struct agent_link *l = agents_link_of(a, agent);
     return l && l->condition ? l->condition->tasks_max : 0;
+}
+
+bool agents_relieved_by(struct agents *a, uint32_t agent, const char *task_id) {
+    const struct agent_link *l = agents_link_of(a, agent);
+    return l && l->condition && agent_condition_relieved_by(l->condition, task_id);
 }
 
 /* Peers notice the loss of a machine slightly before the leader does, and its return slightly later. */
@@ -82,6 +88,47 @@ static const struct agent *absent_peer(struct agents *a, const char *text) {
     return absent;
 }
 
+/* Returns the advice of the agent's alarm about a full kernel table that makes it drop packets, or NULL. */
+static const char *full_table_advice(struct agents *a, uint32_t agent, const char **ret_table) {
+    const struct agent_link *l = agents_link_of(a, agent);
+    for (size_t i = 0; l && l->condition && i < l->condition->n; i++) {
+        bool conntrack = !strcmp(l->condition->alarms[i].code, "HOST_CONNTRACK_FULL");
+        if (!conntrack && strcmp(l->condition->alarms[i].code, "HOST_NEIGHBORS_FULL") != 0) continue;
+        *ret_table = conntrack ? "connection tracking" : "neighbor";
+        return l->condition->alarms[i].next;
+    }
+    return NULL;
+}
+
+/* An agent attributes lost probes to a firewall or the MTU. If a kernel table is full on its machine or on the silent
+ * peer, this adds the alarm with that cause instead, and returns true. */
+static bool full_table_alarm_add(struct agents *a, const struct agent *agent, const struct agent_link *l, size_t i,
+                                 struct alarms *ret) {
+    const char *code = l->condition->alarms[i].code, *text = l->condition->alarms[i].text, *table = "";
+    bool silent = !strcmp(code, "NETWORK_PEER_SILENT");
+    bool probes_lost = silent || !strcmp(code, "NETWORK_FORWARD_DROPPED") || !strcmp(code, "NETWORK_HOST_CLOSED") ||
+                       !strcmp(code, "NETWORK_MTU");
+    if (!probes_lost) return false;
+    const struct agent *full = agent;
+    const char *advice = full_table_advice(a, agent->number, &table);
+    uint32_t peer = 0;
+    if (silent) (void)ipv4_parse(text, strcspn(text, " "), &peer);
+    for (const struct address_block *b = NULL;
+         peer && !advice && (b = state_block_next(a->lead->state, b ? b->number : 0));) {
+        full = b->host == peer ? state_agent(a->lead->state, b->agent) : NULL;
+        if (full) advice = full_table_advice(a, full->number, &table);
+    }
+    if (!advice) return false;
+    char host[64], full_host[64];
+    printable_copy(host, sizeof host, agent->hostname);
+    printable_copy(full_host, sizeof full_host, full->hostname);
+    alarms_add(ret, code, l->condition_ms, advice,
+               "agent %s: stack traffic is dropped while the %s table of %s is full", host, table, full_host);
+    alarms_last_about(ret, agent->number);
+    alarms_last_on_agent(ret, full->number);
+    return true;
+}
+
 /* An agent cannot tell a dead peer from a blocked tunnel, so the leader replaces its advice. */
 static void condition_alarm_add(struct agents *a, const struct agent *agent, const struct agent_link *l, size_t i,
                                 struct alarms *ret) {
@@ -89,6 +136,7 @@ static void condition_alarm_add(struct agents *a, const struct agent *agent, con
     const struct agent *peer =
         strcmp(c->alarms[i].code, "NETWORK_PEER_SILENT") ? NULL : absent_peer(a, c->alarms[i].text);
     char host[64], advice[200];
+    if (!peer && full_table_alarm_add(a, agent, l, i, ret)) return;
     if (peer) {
         printable_copy(host, sizeof host, peer->hostname);
         (void)snprintf(advice, sizeof advice,

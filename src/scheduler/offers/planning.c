@@ -84,6 +84,10 @@ static uint32_t view_places(void *ctx, uint32_t agent) {
     return agents_tasks_max(agents, agent) ? agents_tasks_max(agents, agent) : UINT32_MAX;
 }
 
+static bool view_relieves(void *ctx, const struct task *copy) {
+    return view_linked(ctx, copy->agent) && agents_relieved_by(((struct planning *)ctx)->agents, copy->agent, copy->id);
+}
+
 static bool view_opens(void *ctx, const struct version *version) {
     const struct leader *lead = ((struct planning *)ctx)->lead;
     return !version_secret_lost(lead->state, version, keyring_keys(lead->keyring));
@@ -179,6 +183,7 @@ int planning_new(struct leader *lead, uv_loop_t *loop, struct agents *agents, st
                                                     .linked = view_linked,
                                                     .heard = view_heard,
                                                     .places = view_places,
+                                                    .relieves = view_relieves,
                                                     .zone = view_zone,
                                                     .opens = view_opens,
                                                     .propose = view_propose});

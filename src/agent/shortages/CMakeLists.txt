@@ -1,0 +1,1 @@
+conclave_directory(conclave_agent_shortages LIBS conclave_agent_lifecycle conclave_network_kernel)

@@ -1,0 +1,138 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The alarm about a full disk names its largest user, and a change that frees the space is carried out."""
+
+import contextlib
+import os
+import shutil
+
+import pytest
+from apart import enter, needs_root
+from cluster import wait_until
+from images import tool
+from rig import PATIENCE, WHERE
+from shortages import await_alarm, await_no_alarm
+from stack_hosts import StackHosts
+
+pytestmark = needs_root
+FULL = "AGENT_DISK_FULL"
+DISK, OTHER = WHERE / "c/a1", WHERE / "other disk"
+# ext4 returns some reserved blocks when it writes a file out, so one attempt does not fill it.
+FILL = "for i in 1 2 3; do cat /dev/zero >&3; busybox sync -f /etc/hosts; done"
+
+
+@pytest.fixture(scope="module")
+def site():
+    enter("test_full_disks")
+    hosts = StackHosts(agents=1, tls=True)
+    for path in DISK, OTHER:
+        path.mkdir()
+    tool("mkfs.ext4", "-q", "-b", "4096", "-N", "2000", "-O", "^has_journal", WHERE / "disk.img", "64M")
+    tool("mount", "-o", "loop", WHERE / "disk.img", DISK)
+    tool("mount", "-t", "tmpfs", "-o", "size=8M", "other", OTHER)
+    with hosts:
+        up(hosts, "db", volumes=["data:/data"])
+        yield hosts
+
+
+def up(site, name: str, replicas: int = 1, **keys) -> None:
+    """The copy's main process runs each script that appears as /dev/shm/job."""
+    loop = "mkdir -p /tmp; mkfifo /dev/shm/job; while :; do . /dev/shm/job; done 2>/dev/null"
+    service = {"image": "IMAGE", "entrypoint": ["sh", "-c", loop], "stop_signal": "SIGKILL", "x-drain": "0s"}
+    deploy = {"replicas": replicas, "update_config": {"monitor": "0s"}}
+    service |= {"x-host": True, "deploy": deploy, **keys}
+    site.up(name, {"services": {"main": service}, "volumes": {"data": {}}})
+
+
+def tasks(site, service: str) -> list[str]:
+    return sorted(copy["task"] for copy in site.copies(service))
+
+
+def run_in_last_copy(site, service: str, script: str) -> None:
+    line = f"until [ -p /dev/shm/job ]; do sleep 0.1; done; echo '{script}' >/dev/shm/job"
+    site.cli("task", "exec", tasks(site, service)[-1], "--", "sh", "-c", line, status=None)
+
+
+def take_last_blocks() -> None:
+    """Leaves nothing for the agent's own files."""
+    tool("sync", "-f", DISK)
+    with contextlib.suppress(OSError), (DISK / "crumbs").open("ab", buffering=0) as file:
+        while file.write(bytes(4096)):
+            os.fsync(file.fileno())
+
+
+def await_space(site) -> None:
+    await_no_alarm(site, FULL)
+    (DISK / "crumbs").unlink(missing_ok=True)
+    wait_until("free space", PATIENCE, lambda: shutil.disk_usage(DISK).free > 30 << 20, 0.2)
+    assert os.statvfs(DISK).f_favail > 1000
+    site.inside("db-main", "head -c 100000 /dev/zero >/data/row")
+
+
+def test_a_restart_frees_tmp_and_stops_no_other_copy_early(site):
+    up(site, "web", replicas=2)
+    database = tasks(site, "db-main")
+    run_in_last_copy(site, "web-main", f"exec 3>/tmp/junk; {FILL}")
+    await_alarm(site, FULL, "disk space", "largest user: service web-main", "/tmp", "conclave restart web-main")
+    site.cli("restart", "-d", "db-main")
+
+    site.user("eve", "run lab in images")
+    wait_until("the incident", PATIENCE, lambda: "web-main" in str(site.get("incidents")), 0.5)
+    for path in "status", "incidents", "agents":
+        assert b"web-main" not in site.api("GET", path, user="eve").body
+
+    assert tasks(site, "db-main") == database
+    take_last_blocks()
+    site.cli("restart", "web-main")
+    wait_until("the database has restarted", PATIENCE, lambda: tasks(site, "db-main") not in ([], database), 0.3)
+    await_space(site)
+    site.down("web")
+
+
+def test_an_update_frees_a_deleted_file_that_is_still_open(site):
+    up(site, "app", volumes=["data:/data"])
+    run_in_last_copy(site, "app-main", f"exec 3>/tmp/junk; rm /tmp/junk; {FILL}")
+    await_alarm(site, FULL, "largest user: service app-main", "deleted files", "conclave restart")
+    up(site, "app", volumes=["data:/data"], environment=["FIXED=1"])
+    await_space(site)
+
+
+def test_a_restart_frees_inodes(site):
+    up(site, "app", volumes=["data:/data"], environment=["FIXED=1"])
+    run_in_last_copy(site, "app-main", "n=0; while :; do true >/tmp/$n || sleep 0.2; n=$((n + 1)); done")
+    await_alarm(site, FULL, "inodes", "largest user: service app-main", "conclave restart")
+    site.cli("compose", "-p", "app", "restart")
+    await_space(site)
+
+
+def test_a_full_volume_is_named_and_can_be_emptied_or_removed(site):
+    def fill() -> None:
+        run_in_last_copy(site, "app-main", f"exec 3>/data/junk; {FILL}; exec 3>&-")
+        assert "restart" not in await_alarm(site, FULL, "largest user: service app-main", "volume app_data")
+
+    up(site, "app", volumes=["data:/data"], environment=["FIXED=1"])
+    fill()
+    take_last_blocks()
+    site.inside("app-main", "rm /data/junk")
+    await_space(site)
+    fill()
+    site.down("app")
+    await_alarm(site, FULL, "largest user: volume app_data")
+    take_last_blocks()
+    site.cli("volume", "rm", "app_data")
+    await_space(site)
+
+
+def test_no_service_is_blamed_for_other_files(site):
+    tool("fallocate", "-l", str(shutil.disk_usage(DISK).free - 100000), DISK / "foreign")
+    await_alarm(site, FULL, "largest user: files that belong to no task")
+    (DISK / "foreign").unlink()
+    await_space(site)
+
+
+def test_a_host_path_on_another_disk(site):
+    up(site, "media", volumes=[f"{OTHER}/films:/films"])
+    run_in_last_copy(site, "media-main", "cat /dev/zero >/films/junk")
+    text = await_alarm(site, "HOST_DISK_FULL", "largest user: service media-main (8 MB)", f"host path {OTHER}/films")
+    assert "excluded from offers" not in text
+    (OTHER / "films/junk").unlink()
+    await_no_alarm(site, "HOST_DISK_FULL")
