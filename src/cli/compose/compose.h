@@ -50,6 +50,8 @@ int compose_end(struct compose *c, int rc);
 int compose_load(struct compose *c, struct stack_texts services);
 /* The same without contacting the cluster. */
 int compose_load_offline(struct compose *c, struct stack_texts services);
+/* Checks the git repository of the loaded stack (cli/service/git_origin.h). compose_deployed does this too. */
+int compose_repository_check(struct compose *c);
 
 struct deployed_service {
     const char *key;   /* its name in the file */

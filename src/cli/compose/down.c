@@ -103,6 +103,7 @@ static int down(struct compose *c, const struct down *d) {
     struct deployed_services services;
     VolumeList *volumes = NULL;
     bool trashed = false;
+    c->client.repository_confirmed = d->yes;
     int rc = compose_choice_check(c, "--rmi", d->images, "local|all");
     if (rc == 0)
         rc =
@@ -130,7 +131,7 @@ int compose_down_main(int argc, char **argv) {
     const struct flag table[] = {
         COMPOSE_SWITCH("volumes,v", d.volumes, "also delete named and anonymous volumes, after confirmation"),
         COMPOSE_SWITCH("volume", d.volumes, NULL),
-        COMPOSE_SWITCH("yes,y", d.yes, "delete volumes without asking"),
+        COMPOSE_SWITCH("yes,y", d.yes, "do not ask for confirmation"),
         COMPOSE_SWITCH("remove-orphans", d.remove_orphans, "also remove services that the file no longer defines"),
         COMPOSE_TEXT("rmi", d.images, "local|all", "also remove built images; local skips services with an image key"),
         TIMEOUT_FLAG(d.timeout_s),
@@ -144,6 +145,7 @@ static int stopped_remove(struct compose *c, bool stop, bool force, bool with_vo
     struct deployed_services services;
     VolumeList *volumes = NULL;
     size_t count = 0;
+    c->client.repository_confirmed = force;
     int rc = compose_deployed(c, c->operands, 0, &services);
     if (rc == 0 && stop) rc = compose_stop(c, services, NO_TIMEOUT);
     if (rc) return rc;

@@ -122,6 +122,7 @@ int compose_image_policy(struct compose *c, bool build, bool no_build, const cha
 int compose_services_select(struct compose *c, bool with_dependencies,
                             struct compose_service *ret[COMPOSE_FILE_SERVICES], size_t *ret_count) {
     int rc = compose_load(c, c->operands);
+    if (rc == 0) rc = compose_repository_check(c);
     *ret_count = 0;
     for (size_t i = 0; rc == 0 && i < c->project.file.count; i++) {
         struct compose_service *service = &c->project.file.services[i];

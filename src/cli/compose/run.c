@@ -263,6 +263,7 @@ static int run(struct compose_run *r) {
     r->images.plan_only = c->dry_run;
     if (rc == 0 && r->name) rc = name_check(c, r->name);
     if (rc == 0) rc = compose_load(c, (struct stack_texts){&key, 1});
+    if (rc == 0) rc = compose_repository_check(c);
     if (rc == 0 && r->remove_orphans) rc = orphans_end(c);
     if (rc == 0 && !r->no_deps) rc = compose_dependencies_up(c, key, &r->images);
     return rc ? rc : service_run(r, key);

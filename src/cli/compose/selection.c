@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "cli/compose/compose.h"
+#include "cli/service/git_origin.h"
 #include "cli/service/sequence.h"
 #include "cli/service/stack_roles.h"
 #include "services/body/tree.h"
@@ -25,6 +26,11 @@ static int project_load(struct compose *c, struct stack_texts services, enum pro
 
 int compose_load(struct compose *c, struct stack_texts services) {
     return project_load(c, services, PROJECT_DEPLOY);
+}
+
+int compose_repository_check(struct compose *c) {
+    c->client.repository_confirmed |= c->dry_run;
+    return repository_check_project(&c->project, c->client.stack);
 }
 
 int compose_load_offline(struct compose *c, struct stack_texts services) {
@@ -95,6 +101,7 @@ int compose_deployed(struct compose *c, struct stack_texts services, unsigned al
     if (rc == 0 && !all->n_services && !client->shows_only) rc = stack_roles_visible(client, client->stack);
     for (size_t i = 0; rc == 0 && i < services.count; i++)
         rc = name_check(c, all, services.items[i]);
+    if (rc == 0) rc = compose_repository_check(c);
     if (rc) return rc;
     const char **names = arena_alloc(&client->arena, all->n_services * sizeof *names);
     ServiceView **views = arena_alloc(&client->arena, all->n_services * sizeof(ServiceView *));

@@ -268,6 +268,7 @@ static int project_up(struct compose_up *u) {
     u->detach |= u->startup.wait;
     u->foreground.abort_on_exit |= u->foreground.exit_code_from && !u->foreground.abort_on_failure;
     u->up.names = c->operands;
+    c->client.repository_confirmed = u->up.deployment.confirmed;
     int rc = flags_check(u);
     if (rc == 0) rc = compose_image_policy(c, u->build, u->no_build, u->pull, u->quiet_build, &u->up.images);
     if (builder) u->up.images.builder = builder;

@@ -41,6 +41,7 @@ static int copy_await(struct compose *c, const CopyRow *copy, uint64_t *last_ms,
 static int services_await(struct compose *c, bool down) {
     struct deployed_services services;
     uint64_t last_ms = 0;
+    c->client.repository_checked = !down; /* Waiting changes nothing. */
     int status = -1, rc = compose_deployed(c, c->operands, 0, &services);
     if (rc || c->dry_run) return rc;
     for (size_t i = 0; i < services.count; i++) {

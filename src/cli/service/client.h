@@ -33,6 +33,8 @@ struct service_client {
     bool answered;              /* so the cluster exists, and is worth waiting for */
     bool meant_a_stack;         /* service_need has refused a name that only a stack's file has */
     bool sent;                  /* a change was made, or may have been */
+    bool repository_confirmed;  /* another git repository causes only a warning */
+    bool repository_checked;    /* git_origin.h: a command warns and asks only once */
     struct note_filter *notes;  /* note_filter.h; NULL: every note is printed */
     const struct api_args *deployment; /* arguments of puts and removals (deployment.h), or NULL */
     uint64_t ticket;    /* for uploads, pulls, rollbacks and removals (deployment.h); 0 below feature level 5 */

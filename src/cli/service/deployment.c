@@ -67,17 +67,6 @@ bool order_permits_retry(struct service_client *c, const char *name, const Servi
     return (*ret_now)->ticket != before->ticket || (*ret_now)->services[0]->version < before->services[0]->version;
 }
 
-/* A deployment from outside any repository must not hide the one before it. */
-static int repository_check(const struct deployment *d, const struct stack_ref *stack, bool plan_only) {
-    StackHistory *history = NULL;
-    if (stack_history_get(stack, &stack->client->arena, &history)) return 0;
-    for (size_t i = 0; i < history->n_revisions; i++)
-        if (history->revisions[i]->repository)
-            return repository_confirm(stack->client, stack->name, history->revisions[i]->repository,
-                                      d->origin.repository, plan_only || d->confirmed);
-    return 0;
-}
-
 int deployment_begin(struct deployment *d, bool plan_only) {
     const struct project *p = d->project;
     int rc = flags_check(d);
@@ -87,10 +76,8 @@ int deployment_begin(struct deployment *d, bool plan_only) {
         CHECK(path);
         d->origin = git_origin_find(&p->client->arena, dirname(path));
     }
-    for (size_t i = 0; rc == 0 && i < stack_count(d); i++) {
-        const struct stack_ref stack = stack_of(d, i);
-        rc = repository_check(d, &stack, plan_only);
-    }
+    p->client->repository_confirmed |= plan_only || d->confirmed;
+    if (rc == 0 && stack_count(d)) rc = repository_check_project(p, p->source);
     deployment_announce(d, false, NULL, 0);
     return rc;
 }

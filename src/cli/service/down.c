@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "cli/service/deployment.h"
 #include "cli/service/down_notes.h"
+#include "cli/service/git_origin.h"
 #include "cli/service/names.h"
 #include "cli/service/namesakes.h"
 #include "cli/service/project.h"
@@ -80,6 +81,7 @@ static int down(struct project *p, const struct waiting *how, bool purge, char *
         return err_set(&c->err, ERR_INVALID, "too many names (max %d)", COMPOSE_FILE_SERVICES);
     if (rc == 0 && !of_file && p->files.count && !c->stack && (rc = project_read_names(p)) == 0 && p->is_stack)
         c->stack = p->source;
+    if (rc == 0 && p->is_stack) rc = repository_check_project(p, p->source);
     const char **names = arena_alloc(&c->arena, count * sizeof *names);
     CHECK(names);
     for (size_t i = 0; i < count && rc == 0; i++) {
@@ -95,6 +97,7 @@ static int down(struct project *p, const struct waiting *how, bool purge, char *
     rc = removal_run(c, how, p->source, names, count, NOTES_ALL);
     if (rc >= 0 && purge && !p->is_stack) project_read_stack_name(p); /* its stack may have been removed earlier */
     const char *stack = p->is_stack ? p->source : c->sent ? NULL : p->stack.name;
+    if (rc >= 0 && purge && stack && repository_check_project(p, stack)) return c->err.code;
     return rc >= 0 && purge && stack && history_purge(c, stack) ? c->err.code : rc;
 }
 

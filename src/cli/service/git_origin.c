@@ -2,12 +2,16 @@
 #include "cli/service/git_origin.h"
 
 #include <ctype.h>
+#include <libgen.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "cli/service/note_filter.h"
+#include "cli/service/stack_client.h"
+#include "cli/term/confirm.h"
 #include "cli/term/program.h"
 
 #define LINE_BYTES 8192 /* A URL may contain a long token. */
@@ -89,14 +93,84 @@ struct git_origin git_origin_find(struct arena *arena, const char *directory) {
     return origin;
 }
 
-int repository_confirm(struct service_client *c, const char *stack, const char *last, const char *now, bool only_warn) {
-    char answer[16];
-    if (!last || !*last || (now && !strcmp(last, now))) return 0;
-    service_warn("stack %s was last deployed from the git repository %s, but this file is from %s; a different "
-                 "application would replace its services and get its volumes, so give it its own name with -p",
-                 stack, last, now ? now : "no known repository");
-    if (only_warn || !now || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) return 0;
-    fprintf(stderr, "Deploy to stack %s anyway? [y/N] ", stack);
-    if (fgets(answer, sizeof answer, stdin) && (!strcasecmp(answer, "y\n") || !strcasecmp(answer, "yes\n"))) return 0;
-    return err_set(&c->err, ERR_EXISTS, "the deployment was canceled");
+/* ---- another repository ---- */
+
+/* A deployment from outside any repository must not hide the one before it. */
+static const RevisionRow *last_with_repository(const struct stack_ref *stack) {
+    StackHistory *history = NULL;
+    if (stack_history_get(stack, &stack->client->arena, &history)) return NULL;
+    for (size_t i = 0; i < history->n_revisions; i++)
+        if (history->revisions[i]->repository) return history->revisions[i];
+    return NULL;
+}
+
+static bool is_local(const char *repository) {
+    return *repository == '/' || !strncmp(repository, "local:", strlen("local:"));
+}
+
+/* A repository without a server changes its name when it is cloned or published, but it keeps its commits. */
+static bool is_same(const RevisionRow *last, const char *directory, const char *now) {
+    char line[LINE_BYTES], commit[80];
+    if (!strcmp(last->repository, now)) return true;
+    if (!last->commit || (!is_local(last->repository) && !is_local(now))) return false;
+    (void)snprintf(commit, sizeof commit, "%.*s^{commit}", (int)strspn(last->commit, "0123456789abcdef"), last->commit);
+    return GIT(directory, line, "rev-parse", "--quiet", "--verify", commit);
+}
+
+static int role_check(const struct stack_ref *stack, const char *directory) {
+    struct service_client *c = stack->client;
+    char now[GIT_REPOSITORY_BYTES], question[STACK_NAME_MAX + 32];
+    const RevisionRow *last = last_with_repository(stack);
+    if (!last || !*last->repository) return 0;
+    bool is_known = repository_find(directory, now);
+    if (is_known && is_same(last, directory, now)) return 0;
+    service_warn("stack %s was last deployed from the git repository %s, but this file is from %s; this command "
+                 "affects that stack's services and volumes, so give a different application its own name with -p",
+                 stack->name, last->repository, is_known ? now : "no known repository");
+    if (c->repository_confirmed || !is_known || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) return 0;
+    (void)snprintf(question, sizeof question, "Change stack %s anyway?", stack->name);
+    c->repository_confirmed = confirm(question);
+    return c->repository_confirmed ? 0 : err_set(&c->err, ERR_EXISTS, "the command was canceled");
+}
+
+static int repository_check(struct service_client *c, const char *stack, const char *path) {
+    if (c->repository_checked || c->shows_only) return 0;
+    c->repository_checked = true;
+    char *copy = arena_strndup(&c->arena, path, strlen(path));
+    CHECK(copy);
+    const char *directory = dirname(copy);
+    int rc = c->roles.count ? 0 : role_check(&(struct stack_ref){c, stack, c->role}, directory);
+    for (size_t i = 0; rc == 0 && i < c->roles.count; i++)
+        rc = role_check(&(struct stack_ref){c, stack, c->roles.items[i]}, directory);
+    return rc;
+}
+
+static int repository_check_here(struct service_client *c, const char *stack) {
+    if (!stack || c->repository_checked || c->shows_only || !project_usual_file()) return 0;
+    const char *selected = c->stack;
+    struct project *p = calloc(1, sizeof *p);
+    CHECK(p);
+    p->client = c;
+    c->stack = NULL; /* -p would replace the file's own name. */
+    project_read_stack_name(p);
+    c->stack = selected;
+    bool is_its_stack = p->stack.name && !strcmp(p->stack.name, stack);
+    project_done(p);
+    free(p);
+    if (!is_its_stack && !selected) return 0;
+    c->repository_confirmed |= !is_its_stack;
+    return repository_check(c, stack, project_usual_file());
+}
+
+int repository_check_project(const struct project *p, const char *stack) {
+    return p->path ? repository_check(p->client, stack, p->path) : repository_check_here(p->client, stack);
+}
+
+int repository_check_service(struct service_client *c, const ServiceView *view) {
+    const struct stack_roles before = c->roles;
+    const char *role = view->services[0]->role;
+    c->roles = (struct stack_roles){.items = &role, .count = 1};
+    int rc = repository_check_here(c, view->services[0]->stack);
+    c->roles = before;
+    return rc;
 }

@@ -3,7 +3,7 @@
 #ifndef CONCLAVE_CLI_SERVICE_GIT_ORIGIN_H
 #define CONCLAVE_CLI_SERVICE_GIT_ORIGIN_H
 
-#include "cli/service/client.h"
+#include "cli/service/project.h"
 
 #define GIT_REPOSITORY_BYTES 200
 
@@ -19,8 +19,12 @@ struct git_origin git_origin_find(struct arena *arena, const char *directory);
  * credentials. False: the URL is empty, or its credentials cannot be told apart from the rest. */
 bool git_remote_normalize(const char *url, char ret[GIT_REPOSITORY_BYTES]);
 
-/* Warns if the stack was last deployed from another repository, and asks for confirmation on a terminal unless
- * `only_warn` is set or `now` is unknown. Either repository may be NULL. ERR_EXISTS: the user has declined. */
-int repository_confirm(struct service_client *c, const char *stack, const char *last, const char *now, bool only_warn);
+/* Call one of these before a command changes a stack. They warn if the stack was last deployed from another repository
+ * than that of the Compose file, and ask for confirmation on a terminal if both are known. ERR_EXISTS: it was declined.
+ *
+ * If the command has read no file, the one in the current directory counts. If that file defines another stack, they
+ * never ask, and warn only after -p. */
+int repository_check_project(const struct project *p, const char *stack);
+int repository_check_service(struct service_client *c, const ServiceView *view);
 
 #endif

@@ -10,6 +10,7 @@
 #include "base/number.h"
 #include "cli/client/api.h"
 #include "cli/client/lookup.h"
+#include "cli/service/git_origin.h"
 #include "cli/service/project.h"
 #include "services/marathon/app.h"
 
@@ -259,6 +260,7 @@ int service_names_find(struct service_client *c, char **operands, int count, str
         return err_set(&c->err, ERR_INVALID, "no service specified and no compose.yaml in the current directory");
     struct project *p = project_here(c);
     int rc = project_read_names(p);
+    if (rc == 0 && p->is_stack) rc = repository_check_project(p, p->source);
     if (rc == 0) rc = existing_take(c, p, ret);
     project_done(p);
     free(p);
@@ -273,10 +275,11 @@ int task_name_expand(const struct options *o, struct task_name *name, struct err
     size_t len;
     arena_init(&c.arena, CLIENT_ANSWER_MAX);
     int rc = service_of_task(&c, name->text, &len, &view);
+    if (rc == 0) rc = repository_check_service(&c, view);
     if (rc == 0 && view->services[0]->stack) {
         (void)snprintf(name->expanded, sizeof name->expanded, "%s%s", view->services[0]->name, name->text + len);
         name->text = name->expanded;
-    } else if (rc && (name->stack || c.meant_a_stack)) {
+    } else if (rc && (name->stack || c.meant_a_stack || c.repository_checked)) {
         *err = c.err;
     } else {
         rc = ERR_NOT_FOUND;

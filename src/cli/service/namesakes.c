@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "cli/service/git_origin.h"
 #include "cli/service/project.h"
 #include "services/body/tree.h"
 
@@ -46,6 +47,7 @@ static int stack_advise(struct service_client *c, const char *name, const char *
 
 int service_need_own(struct service_client *c, const char *name, const char *command, ServiceView **ret) {
     int rc = service_need(c, name, ret);
+    if (rc == 0) rc = repository_check_service(c, *ret);
     if (rc == 0) return strcmp((*ret)->services[0]->name, name) ? 0 : namesake_check(c, (*ret)->services[0]);
     return command && (rc == ERR_NOT_FOUND || rc == ERR_INVALID) ? stack_advise(c, name, command) : rc;
 }

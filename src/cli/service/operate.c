@@ -157,6 +157,7 @@ static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **a
     if (kind == CHANGE_SCALE && count_read(argv + rest, argc - rest, &change.number, &c.err))
         return usage_error(&c.err);
     const uint32_t count = (uint32_t)change.number;
+    c.repository_confirmed = secrets.confirmed;
     int rc = service_names_find(&c, argv + rest, kind == CHANGE_SCALE ? 1 : argc - rest, &names);
     if (rc == 0) rc = services_check(&c, &change, argc > rest, &names, before);
     if (rc && names.count > 1) rc = err_wrap(&c.err, "nothing was changed");

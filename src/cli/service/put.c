@@ -5,6 +5,7 @@
 #include "cli/service/app_files.h"
 #include "cli/service/deployment.h"
 #include "cli/service/derived_keys.h"
+#include "cli/service/git_origin.h"
 #include "cli/service/names.h"
 #include "cli/service/namesakes.h"
 #include "cli/service/note_filter.h"
@@ -146,6 +147,7 @@ static int job_trigger(struct service_put *p, const char *name) {
             &c->err, ERR_INVALID,
             "to create a job, pass --name before the command; to change an existing job, use conclave update");
     int rc = service_need(c, name, &view);
+    if (rc == 0) rc = repository_check_service(c, view);
     if (rc == 0) rc = service_send(c, &(struct service_change){CHANGE_RUN, .before = view}, &version);
     if (rc == 0) rc = service_need(c, name = view->services[0]->name, &view);
     if (rc || !view->n_copies || !view->copies[0]->run) return rc;

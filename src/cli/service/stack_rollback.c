@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "cli/service/deployment.h"
+#include "cli/service/git_origin.h"
 #include "cli/service/note_filter.h"
 #include "cli/service/points/client.h"
 #include "cli/service/secret_client.h"
@@ -221,6 +222,8 @@ static int rollback(struct rollback *r, const char *operand) {
     if (r->from_files && r->plan_only)
         return err_set(&c->err, ERR_INVALID, "--from-files and --plan cannot be combined");
     int rc = stack_ref_find(&r->project, operand, &r->stack);
+    c->repository_confirmed = r->plan_only || r->secrets.confirmed;
+    if (rc == 0) rc = repository_check_project(&r->project, r->stack.name);
     if (rc == 0 && !r->plan_only) rc = order_begin(c);
     if (rc == 0 && !r->plan_only && r->secrets.keep) rc = keep_secrets_check(c);
     if (rc == 0 && r->with_data) rc = points_require(c);

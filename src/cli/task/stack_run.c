@@ -15,6 +15,7 @@
 #include "base/exit_status.h"
 #include "base/rng.h"
 #include "cli/service/client.h"
+#include "cli/service/git_origin.h"
 #include "cli/task/console.h"
 #include "cli/task/exec.h"
 #include "cli/term/interrupt.h"
@@ -173,7 +174,7 @@ int stack_run(struct stack_run *r, const char *service) {
 
 static int deployed_run(struct stack_run *r, const char *service) {
     ServiceView *view = NULL;
-    if (service_need(r->client, service, &view) == 0) {
+    if (service_need(r->client, service, &view) == 0 && repository_check_service(r->client, view) == 0) {
         r->writable_mounts = stack_run_writable_mounts(service_wanted(view).spec);
         return abs(stack_run(r, view->services[0]->name));
     }
