@@ -230,16 +230,14 @@ def test_an_image_whose_layer_was_evicted_is_pulled_again(tasks, registry):
     assert tasks.output("cat /build", docker(image)) == "1"
 
 
-def test_a_layer_that_has_lost_its_files_is_named_with_the_remedy(tasks, registry):
-    first, second = (pushed(registry, name, [entry("build", name.encode())]) for name in "ab")
-    assert tasks.output("cat /build", docker(first)) == "a"
+def test_an_image_that_has_lost_its_files_is_pulled_again(tasks, registry):
+    images = {name: pushed(registry, name, [entry("build", name.encode())]) for name in "ab"}
+    assert tasks.output("cat /build", docker(images["a"])) == "a"
     [base] = [path for path in layers_of(tasks) if (path / "rootfs/bin").exists()]
-    tool("rm", "-r", base / "rootfs")
-    for image in first, second:
-        [end] = tasks.ends(tasks.launch_all([tasks.info("true", docker(image))]))
-        assert f"is missing files: remove {base}" in end["message"]
-    tool("rm", "-r", base)
-    assert tasks.output("cat /build", docker(second)) == "b"
+    [config] = base.parent.glob("i*/config.json")
+    for lost, name in (base / "rootfs", "a"), (config, "a"), (base / "rootfs", "b"):
+        tool("rm", "-r", lost)
+        assert tasks.output("cat /build", docker(images[name])) == name
 
 
 @pytest.mark.parametrize(

@@ -51,6 +51,11 @@ bool cache_use(const struct cache *c, const char *key) {
     return false;
 }
 
+void cache_discard_if(const struct cache *c, const char *key,
+                      bool (*is_damaged)(const struct cache *c, const char *key)) {
+    (void)c, (void)key, (void)is_damaged;
+}
+
 static void root_remove(void) {
     (void)unlinkat(root_fd, "etc", 0);
     (void)unlinkat(root_fd, "group", 0);

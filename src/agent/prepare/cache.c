@@ -117,6 +117,15 @@ int cache_drop(const struct cache *c, const char *key, struct err *err) {
     return rc ? rc : tree_remove(c->dir_fd, aside, err);
 }
 
+/* The entry is checked under a lock, because another process may have replaced it with a good one. */
+void cache_discard_if(const struct cache *c, const char *key,
+                      bool (*is_damaged)(const struct cache *c, const char *key)) {
+    const char *aside = text_of("damaged-%s", key);
+    if (cache_begin(c, aside, NULL) == 0 && faccessat(c->dir_fd, key, F_OK, 0) == 0 && is_damaged(c, key))
+        (void)CRASH_POINT("dropped entry", renameat(c->dir_fd, key, c->dir_fd, text_of("%s.tmp/dropped", aside)));
+    cache_end(c, aside);
+}
+
 void cache_end(const struct cache *c, const char *key) {
     const char *tmp = text_of("%s.tmp", key);
     (void)tree_remove(c->dir_fd, tmp, NULL);

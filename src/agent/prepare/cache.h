@@ -33,6 +33,9 @@ int cache_begin(const struct cache *c, const char *key, struct err *err);
 int cache_commit(const struct cache *c, const char *path, const char *key, struct err *err);
 /* Between cache_begin and cache_end: waits until nobody uses the entry, and removes it. */
 int cache_drop(const struct cache *c, const char *key, struct err *err);
+/* Removes a damaged entry without waiting for its users, because it is of no use to them. */
+void cache_discard_if(const struct cache *c, const char *key,
+                      bool (*is_damaged)(const struct cache *c, const char *key));
 /* Removes what is left of KEY.tmp, and lets the next maker in. */
 void cache_end(const struct cache *c, const char *key);
 

@@ -36,12 +36,28 @@ int stack_load(int dir_fd, const char *image, struct stack *ret, struct err *err
     return 0;
 }
 
+static bool is_lost(const struct cache *c, const char *key, const char *name) {
+    return faccessat(c->dir_fd, text_of("%s/%s", key, name), F_OK, 0) != 0 && errno == ENOENT;
+}
+
+static bool is_damaged(const struct cache *c, const char *key) {
+    if (*key != STACK_OF_IMAGE) return is_lost(c, key, STACK_ROOT);
+    return is_lost(c, key, STACK_FILE) || is_lost(c, key, "config.json");
+}
+
+bool stack_entry_use(const struct cache *c, const char *key) {
+    if (!cache_use(c, key)) return false;
+    if (!is_damaged(c, key)) return true;
+    cache_discard_if(c, key, is_damaged);
+    return cache_use(c, key);
+}
+
 /* The lowest layer is used last, so that it is evicted after all that need it. */
 bool stack_use(const struct cache *c, const char *image) {
     struct stack stack;
-    if (!cache_use(c, image) || stack_load(c->dir_fd, image, &stack, NULL) != 0) return false;
+    if (!stack_entry_use(c, image) || stack_load(c->dir_fd, image, &stack, NULL) != 0) return false;
     while (stack.count > 0)
-        if (!cache_use(c, stack.layers[--stack.count])) return false;
+        if (!stack_entry_use(c, stack.layers[--stack.count])) return false;
     return true;
 }
 

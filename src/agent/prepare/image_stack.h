@@ -24,6 +24,8 @@ struct stack {
 
 /* Reads the stack of the image whose entry has this path. Those of its layers lie beside that. */
 int stack_load(int dir_fd, const char *image, struct stack *ret, struct err *err);
+/* As cache_use, for one image or layer. An entry that has lost its files is removed, so that it is pulled again. */
+bool stack_entry_use(const struct cache *c, const char *key);
 /* As cache_use, for an image with all its layers. */
 bool stack_use(const struct cache *c, const char *image);
 /* Mounts the layers with the directory `upper` on top. `work` is an empty directory beside that. */
