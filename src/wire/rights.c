@@ -12,7 +12,7 @@
 const struct caller caller_unchecked = {.rights = "admin", .granted = ~BIT(NONE)};
 
 const char *right_name(enum right right) {
-    static const char names[][10] = {"", "", "view ROLE", "view", "run", "host", "operate", "admin"};
+    static const char names[][10] = {"", "", "view ROLE", "view", "run", "host", "operate", "admin", "logs"};
     return names[right];
 }
 
@@ -65,9 +65,10 @@ static bool is_in_images(const struct grant *g) {
 static unsigned grant_bits(const struct grant *g) {
     if (word_is(g->verb, "run")) {
         bool whole = g->role.len && !g->surplus.len && (!g->as.len || word_is(g->as, "as") || is_in_images(g));
-        return whole ? BIT(RUN) | BIT(VIEW_OWN) : 0;
+        return whole ? BIT(RUN) | BIT(LOGS) | BIT(VIEW_OWN) : 0;
     }
     if (word_is(g->verb, "view") && !g->as.len) return BIT(VIEW_OWN) | (g->role.len ? 0 : BIT(VIEW));
+    if (word_is(g->verb, "logs") && !g->as.len) return BIT(LOGS) | BIT(VIEW_OWN) | (g->role.len ? 0 : BIT(VIEW));
     if (g->role.len) return 0;
     if (word_is(g->verb, "operate")) return BIT(OPERATE) | BIT(VIEW) | BIT(VIEW_OWN);
     if (word_is(g->verb, "host")) return BIT(HOST);
@@ -121,8 +122,8 @@ static int grant_remove(char rights[RIGHTS_BYTES], const struct grant *g, struct
 static int malformed(const struct grant *g, struct err *err) {
     size_t len = strcspn(g->verb.text, ";");
     return err_set(err, ERR_INVALID,
-                   "Invalid permission '%.*s': use admin, operate, host, view, 'view ROLE', 'run ROLE in images' or "
-                   "'run ROLE as USER,...'",
+                   "Invalid permission '%.*s': use admin, operate, host, view, 'view ROLE', logs, 'logs ROLE', "
+                   "'run ROLE in images' or 'run ROLE as USER,...'",
                    (int)(len < 60 ? len : 60), g->verb.text);
 }
 
@@ -169,6 +170,12 @@ bool rights_confine(const char *rights) {
     return false;
 }
 
+bool rights_have_logs(const char *rights) {
+    for (struct grant g; grant_next(&rights, &g);)
+        if (word_is(g.verb, "logs")) return true;
+    return false;
+}
+
 bool rights_next_run_role(const char **rights, char ret[RIGHTS_BYTES]) {
     for (struct grant g; grant_next(rights, &g);) {
         if (!word_is(g.verb, "run") || g.role.len >= RIGHTS_BYTES) continue;
@@ -203,13 +210,19 @@ bool caller_may(const struct caller *caller, enum right right) {
 static bool role_granted(const char *rights, const char *verb, const char *role, const char *as, const char *user) {
     for (struct grant g; grant_next(&rights, &g);) {
         bool covers = !strncmp(role, g.role.text, g.role.len) && (!role[g.role.len] || role[g.role.len] == '/');
+        if (!g.role.len && word_is(g.verb, "logs")) covers = true;
         if (covers && word_is(g.verb, verb) && (!user || (word_is(g.as, as) && word_is(g.user, user)))) return true;
     }
     return false;
 }
 
+bool caller_reads_role_logs(const struct caller *caller, const char *role) {
+    return caller_may(caller, RIGHT_LOGS) && role_granted(caller->rights, "logs", role, NULL, NULL);
+}
+
 bool caller_views_role(const struct caller *caller, const char *role) {
-    return caller_may(caller, RIGHT_VIEW) || role_granted(caller->rights, "view", role, NULL, NULL);
+    return caller_may(caller, RIGHT_VIEW) || role_granted(caller->rights, "view", role, NULL, NULL) ||
+           caller_reads_role_logs(caller, role);
 }
 
 bool caller_runs(const struct caller *caller, const char *role, const char *user) {

@@ -22,7 +22,8 @@ enum right {
     RIGHT_RUN,      /* run tasks in some role; the handler checks role, user and owner */
     RIGHT_HOST,     /* give tasks power over their host */
     RIGHT_OPERATE,  /* the cluster's configuration, and the commands of operators */
-    RIGHT_ADMIN     /* principals, members, log and snapshots */
+    RIGHT_ADMIN,    /* principals, members, log and snapshots */
+    RIGHT_LOGS      /* read the output of tasks in some role. Agents never send this value, which old masters reject. */
 };
 const char *right_name(enum right right); /* what a principal must be granted for it */
 
@@ -37,6 +38,8 @@ bool rights_valid(const char *rights); /* whether it is in the stored form */
 bool rights_kept(const char *before, const char *now);
 /* Whether one of them is `run ROLE in images`, which came with feature level 2. */
 bool rights_confine(const char *rights);
+/* Whether one of them is `logs`, which came with feature level 5. */
+bool rights_have_logs(const char *rights);
 
 /* Writes the role of the next `run` grant, and advances *rights. Returns false if there is none. */
 bool rights_next_run_role(const char **rights, char ret[RIGHTS_BYTES]);
@@ -52,6 +55,8 @@ extern const struct caller caller_unchecked; /* of a cluster without principals:
 void caller_init(struct caller *ret, const char *name, const char *rights);
 bool caller_may(const struct caller *caller, enum right right);
 bool caller_views_role(const struct caller *caller, const char *role);
+/* Whether a `logs` permission covers the role. */
+bool caller_reads_role_logs(const struct caller *caller, const char *role);
 /* A NULL user asks whether it may run anything in the role. */
 bool caller_runs(const struct caller *caller, const char *role, const char *user);
 /* Whether it may run confined tasks in the role (task_container.h). Whoever may run as root may. */

@@ -117,12 +117,35 @@ static bool framework_of(const struct agent_api_options *o, const char *path, ch
     return http_percent_decode(name, strcspn(name, "/"), false, ret, ID_BYTES_MAX + 1) == 0;
 }
 
-bool files_allow(const struct agent_api_options *o, const struct http_request *request, const char *path) {
-    char framework[ID_BYTES_MAX + 1];
-    bool owned = framework_of(o, path, framework);
-    return permits_allow(
-        o->permits, request,
-        (struct permit_need){.right = owned ? RIGHT_RUN : RIGHT_ADMIN, .framework_id = owned ? framework : NULL});
+/* A task may have replaced its stdout or stderr with a link to another file, which is not output. */
+static bool is_output(const struct agent_api_options *o, const char *path) {
+    char sandbox[TASK_PATH_MAX], file[TASK_PATH_MAX + sizeof "/stdout"];
+    struct stat st;
+    const char *name = strrchr(path, '/'), *rest = virtual_path(o, behind_agent(o, path), sandbox);
+    if (!name || (strcmp(name, "/stdout") != 0 && strcmp(name, "/stderr") != 0)) return false;
+    if (!rest) rest = real_path(o, path, sandbox);
+    if (!rest) return true; /* There is no such sandbox, so the response is 404. */
+    if (rest != name) return false;
+    (void)snprintf(file, sizeof file, "%s%.7s", sandbox, name);
+    if (fstatat(o->store->work_fd, file, &st, AT_SYMLINK_NOFOLLOW) != 0) return errno == ENOENT;
+    return S_ISREG(st.st_mode) && st.st_nlink == 1;
+}
+
+/* A master adds output_only to the query if its caller has only the `logs` permission. */
+bool files_allow(const struct agent_api_options *o, const struct http_request *request, const char *path,
+                 enum file_access access) {
+    char framework[ID_BYTES_MAX + 1], flag[8];
+    if (!framework_of(o, path, framework))
+        return permits_allow(o->permits, request, (struct permit_need){.right = RIGHT_ADMIN});
+    const struct permit_need need = {.right = RIGHT_RUN,
+                                     .framework_id = framework,
+                                     .output_only =
+                                         access == FILES_LIST_TASKS || (access == FILES_READ && is_output(o, path))};
+    if (!permits_allow(o->permits, request, need)) return false;
+    if (need.output_only || http_query_get(request->query, "output_only", flag, sizeof flag) != 0) return true;
+    http_reply_text(request->exchange, 403,
+                    "The task has replaced this log file: reading it requires the 'run' permission");
+    return false;
 }
 
 /* ---- the output of tasks ---- */

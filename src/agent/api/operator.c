@@ -176,8 +176,8 @@ static const struct agent_call {
 
 static bool call_allowed(struct agent_api *a, const struct http_request *request, const struct agent_call *row,
                          const Mesos__V1__Agent__Call *c) {
-    if (row->handle == list_files) return files_allow(&a->options, request, c->list_files->path);
-    if (row->handle == read_file) return files_allow(&a->options, request, c->read_file->path);
+    if (row->handle == list_files) return files_allow(&a->options, request, c->list_files->path, FILES_BROWSE);
+    if (row->handle == read_file) return files_allow(&a->options, request, c->read_file->path, FILES_READ);
     return permits_allow(a->options.permits, request, (struct permit_need){.right = row->right});
 }
 

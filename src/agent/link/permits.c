@@ -65,9 +65,9 @@ static void on_timer(uv_timer_t *timer) {
 static void key_make(const Conclave__Link__PermitWanted *q, uint8_t ret[16]) {
     char text[1024], digits[33];
     hex16_text(q->secret_hash.data, digits);
-    (void)snprintf(text, sizeof text, "%s %u %u %d %d %s %zu %s %d%s", digits, q->scheme, q->right, q->mesos_api,
-                   q->foreign_host, q->plain_from ? q->plain_from : "", strlen(q->principal), q->principal,
-                   q->has_framework_id, q->has_framework_id ? (const char *)q->framework_id.data : "");
+    (void)snprintf(text, sizeof text, "%s %u %u %d %d %d %s %zu %s %d%s", digits, q->scheme, q->right, q->mesos_api,
+                   q->foreign_host, q->output_only, q->plain_from ? q->plain_from : "", strlen(q->principal),
+                   q->principal, q->has_framework_id, q->has_framework_id ? (const char *)q->framework_id.data : "");
     credential_hash("permit", text, ret);
 }
 
@@ -147,6 +147,7 @@ static const struct permit *permit_get(struct permits *p, const struct http_requ
     q.plain_from = request->secure || request->loopback ? NULL : host;
     q.mesos_api = !need.own_api;
     q.foreign_host = need.foreign_host;
+    q.has_output_only = q.output_only = need.output_only;
     key_make(&q, key);
     const struct permit *permit = decide(p, request, &q);
     return permit && share_take(request, q.principal) ? permit : NULL;

@@ -16,6 +16,7 @@ struct permit_need {
     enum right right;
     const char *framework_id; /* which the caller must own; NULL: none */
     bool own_api;             /* it is not part of the API of Mesos, so plain_http does not open it */
+    bool output_only;         /* the `logs` permission is enough */
     bool foreign_host;        /* see PermitWanted in link.proto */
 };
 

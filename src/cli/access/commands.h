@@ -8,7 +8,8 @@ void context_overrides_warn(const char *name);
 
 /* For the help of several commands. */
 #define RIGHTS                                                                                                         \
-    "RIGHT is a permission: admin, operate, host, view, 'view ROLE', 'run ROLE in images' or\n'run ROLE as "           \
+    "RIGHT is a permission: admin, operate, host, view, 'view ROLE', logs, 'logs ROLE',\n'run ROLE in images' or "     \
+    "'run ROLE as "                                                                                                    \
     "USER,...'. The default role is *."
 
 #endif

@@ -19,10 +19,13 @@ static bool is_permitted(const struct leader *lead, const Conclave__Link__Permit
     if (q->framework_id.len) memcpy(framework, q->framework_id.data, q->framework_id.len);
     (void)snprintf(evidence.credential.name, sizeof evidence.credential.name, "%s", q->principal);
     memcpy(evidence.credential.hash, q->secret_hash.data, sizeof evidence.credential.hash);
-    if (!authenticate(lead, &evidence, caller, ret) || !caller_require(caller, (enum right)q->right, ret)) return false;
+    enum right right = q->output_only && q->right == RIGHT_RUN ? RIGHT_LOGS : (enum right)q->right;
+    if (!authenticate(lead, &evidence, caller, ret) || !caller_require(caller, right, ret)) return false;
     if (q->foreign_host && !*caller->name)
         return refusal_set(ret, 421, "This hostname is not allowed by the cluster: add it to the http_names setting");
-    return !q->has_framework_id || caller_owns_framework(caller, state_framework_by_id(lead->state, framework)) ||
+    if (!q->has_framework_id) return true;
+    const struct framework *f = state_framework_by_id(lead->state, framework);
+    return (right == RIGHT_LOGS ? caller_reads_logs(caller, f) : caller_owns_framework(caller, f)) ||
            refusal_set(ret, 403,
                        "This resource does not belong to a task of '%s': only the owner and administrators have access",
                        caller->name);

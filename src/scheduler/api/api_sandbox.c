@@ -52,6 +52,7 @@ struct sandbox { /* or those of a framework on a machine, if `task` is empty */
     const struct framework *framework;
     const struct agent *agent;
     const char *task;
+    bool output_only; /* the caller has only the `logs` permission */
 };
 
 /* The agent has the files of a task for longer than the masters remember it. Then the query names its machine. */
@@ -61,6 +62,11 @@ static bool sandbox_on_machine(const struct call *call, struct sandbox *ret) {
     if (ret->framework && caller_sees_framework(call->caller, ret->framework) && ret->agent) return true;
     call_reply_text(call, 404, "Framework or agent not found: specify their IDs in framework= and agent=");
     return false;
+}
+
+static bool asks_for_output(const struct call *call) {
+    const char *path = call->args->path;
+    return strcmp(api_verb(call->operation), "browse") != 0 && (!strcmp(path, "stdout") || !strcmp(path, "stderr"));
 }
 
 /* False: the caller may not read it, or there is none. The call is answered then. */
@@ -74,10 +80,13 @@ static bool sandbox_asked(const struct call *call, bool of_task, struct sandbox 
     } else if (!sandbox_on_machine(call, ret)) {
         return false;
     }
-    if (!caller_owns_framework(call->caller, ret->framework))
+    ret->output_only = !caller_owns_framework(call->caller, ret->framework);
+    if (!caller_reads_logs(call->caller, ret->framework))
         call_reply_format(call, 403,
                           "The %s '%s' belongs to another user: only its owner and administrators can read its files",
                           of_task ? "task" : "framework", of_task ? ret->task : ret->framework->id);
+    else if (of_task && ret->output_only && !asks_for_output(call))
+        call_reply_text(call, 403, "The 'logs' permission covers only stdout and stderr: other files require 'run'");
     else if (of_task && (!*ret->task || strchr(ret->task, '/')))
         call_reply_text(call, 404, "Task not found: check the task= parameter");
     else
@@ -105,6 +114,7 @@ void serve_sandbox_file(struct call *call) {
     (void)buf_printf(&target, "/files/%s?path=", verb);
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
         url_component(parts[i], &target);
+    if (s.output_only) (void)buf_append_str(&target, "&output_only=1");
     if (!call_query_forward(call, &target))
         buf_done(&target);
     else

@@ -16,6 +16,8 @@ static const char *secret_fault(ProtobufCBinaryData hash, uint64_t lifetime_ms) 
 }
 
 static const char *level_fault(const struct apply *a, const char *rights) {
+    if (a->state->config.level < 5 && rights_have_logs(rights))
+        return "The 'logs' permission needs feature level 5: conclave config set level 5";
     if (a->state->config.level >= 2 || !rights_confine(rights)) return NULL;
     return "The 'run ROLE in images' permission needs feature level 2: conclave config set level 2";
 }

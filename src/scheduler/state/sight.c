@@ -10,6 +10,14 @@ bool caller_owns_framework(const struct caller *caller, const struct framework *
                                         : *f->principal && !strcmp(f->principal, caller->name);
 }
 
+bool caller_reads_logs(const struct caller *caller, const struct framework *f) {
+    if (caller_owns_framework(caller, f)) return true;
+    if (!f) return false;
+    for (uint32_t i = 0; i < f->role_count; i++)
+        if (!caller_reads_role_logs(caller, f->roles[i])) return false;
+    return f->role_count > 0;
+}
+
 bool caller_sees_framework(const struct caller *caller, const struct framework *f) {
     if (caller_may(caller, RIGHT_VIEW) || caller_owns_framework(caller, f)) return true;
     if (!f) return false;

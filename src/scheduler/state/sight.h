@@ -10,6 +10,8 @@
 
 /* Whether it may change the framework, and read the files and environments of its tasks. `f` may be NULL. */
 bool caller_owns_framework(const struct caller *caller, const struct framework *f);
+/* Whether it may read the output of its tasks: as the owner, or with `logs` in all its roles. `f` may be NULL. */
+bool caller_reads_logs(const struct caller *caller, const struct framework *f);
 /* Whether it owns the framework, or may view all of its roles. `f` may be NULL. */
 bool caller_sees_framework(const struct caller *caller, const struct framework *f);
 /* Whether it may see the services and volumes of the role. */
