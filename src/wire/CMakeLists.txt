@@ -4,7 +4,7 @@ conclave_library(conclave_pattern SOURCES pattern.c LIBS conclave_base PkgConfig
 conclave_library(conclave_resources
   SOURCES apps/names.c canonical.c canonical_message.c names.c nested_call.c networks.c rights.c resources/sets.c resources/bytes.c resources/lists.c resources/need.c
           resources/ports.c resources/put.c resources/text.c resources/use.c resources/terms.c resources/reserved.c
-          resources/conversion.c task_state.c
+          resources/conversion.c resources/system_paths.c task_state.c
   LIBS conclave_base conclave_proto)
 conclave_library(conclave_container_request SOURCES container_request.c container_values.c docker_parameters.c resources/task.c task_container.c uri.c
           replica.c task_labels.c pushed_image.c

@@ -63,6 +63,7 @@ static const char *label_read(const char *key, const char *value, struct task_la
     if (!strcmp(key, LABEL_IMAGE_CHECK)) ret->image_check = value;
     if (!strcmp(key, LABEL_IMAGE_VOLUMES)) ret->image_volumes = value;
     if (!strcmp(key, LABEL_HOST_PATHS)) ret->host_paths = value;
+    if (!strcmp(key, LABEL_SHARED_PATHS)) ret->shared_paths = value;
     if (!strcmp(key, LABEL_SUBPATHS)) ret->subpaths = value;
     if (!strcmp(key, LABEL_SETUP_STEP)) ret->setup_step = value;
     if (!strcmp(key, LABEL_DOCKER_PROCESS)) ret->docker_process = true;

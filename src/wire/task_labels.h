@@ -47,6 +47,9 @@ enum { OWN_INTERVAL = 'i', OWN_TIMEOUT = 't', OWN_START_PERIOD = 'p', OWN_START_
 #define LABEL_NONE       "none"
 #define HOST_PATHS_BYTES 4096 /* of either value, with its NUL */
 
+/* The service's x-shared-paths, joined by ':'. The task does not wait for a missing file system there. */
+#define LABEL_SHARED_PATHS "conclave/shared_paths"
+
 /* Two more for a health check. Until its first result it runs after the milliseconds of LABEL_EARLY_INTERVAL, if that
  * is sooner. It passes only if the probe in each LABEL_ALSO_CHECKED passes too (health_probe_read). */
 #define LABEL_EARLY_INTERVAL "conclave/early_interval"
@@ -102,6 +105,7 @@ struct task_labels {
     uint64_t start_interval_ms, early_interval_ms;  /* 0: not set */
     const char *image_check, *image_volumes;        /* borrowed, or NULL */
     const char *host_paths, *subpaths, *setup_step; /* likewise */
+    const char *shared_paths;                       /* likewise */
 };
 
 /* ERR_INVALID: a label with our prefix is unknown, is repeated, or has a wrong value. */

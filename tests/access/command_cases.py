@@ -121,6 +121,10 @@ CONCURRENT = {
         conclave incidents
         conclave incidents 999999 => 1 not found
     """,
+    "proxy": """
+        conclave proxy status => 1 not deployed
+        conclave proxy up --address 10.0.0.3 => 64 is the address of host3
+    """,
     "drill": """
         conclave drill ls
         conclave drill show 999 => 1 not found
@@ -206,6 +210,7 @@ CONCURRENT = {
         conclave agent demand
         conclave agent release-brake
         conclave agent forget host1 => 1 unreachable
+        conclave agent accept-mount host1 /absent => 1 No task
         conclave agent gone absent => 1 not found
         conclave agent revoke absent => 1 not found
     """,

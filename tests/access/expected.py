@@ -100,6 +100,7 @@ own-file     200 POST   stacks/victim-stack/rollback {"to": 1, "dry_run": true}
 own-inside   409 POST   stacks/victim-stack/abort {"ticket": 0}
 own-inside   409 DELETE stacks/victim-stack/history
 runner       200 POST   deployments
+operate      404 POST   mounts/accept?agent=none&path=/none
 inside       404 GET    volumes/archive?role=private&name=v&agent=none
 inside       404 POST   volumes/archive?role=private&name=v&agent=none&load=1
 inside       404 DELETE volumes/archive?role=private&name=v&agent=none&load=1
@@ -178,6 +179,7 @@ owner        200 GET    /files/read?offset=0&path=$sandbox/stdout,/files/browse?
 owner        200 GET    /files/download?path=$directory/stdout
 admin        200 GET    /files/read?path=/slave/log
 admin        200 GET    /files/debug
+operate      404 POST   /mounts/accept?path=/none
 admin        404 GET    /volumes/archive?role=private&name=v
 public       403 GET    /volumes/stream
 admin        400 POST   /images/upload?role=private

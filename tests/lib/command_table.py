@@ -18,7 +18,8 @@ EXEMPT = {
         doctor, bundle, upgrade check, events, task ls, task show, task logs, task stats, task history, agent ls,
         agent demand, maintenance ls, framework ls, role ls, role show, join-token ls, members ls, user ls, user show,
         audit, config get, hash, log ls, log tail, log grep, log stat, log export, log show, state show, state diff,
-        snapshot ls, drill ls, drill show, backup ls, backup status, backup key, incidents, squeue, sacct, sinfo""",
+        snapshot ls, drill ls, drill show, backup ls, backup status, backup key, incidents, squeue, sacct, sinfo,
+        proxy status""",
     "It works on the files and processes of its own host.": """
         master, agent, clone reset, clone adopt, stop-tasks, upgrade convert, config check, log verify, login, logout,
         snapshot inspect, snapshot verify, snapshot restore, recover plan, recover apply, completion, manual, cert ca,
@@ -26,6 +27,7 @@ EXEMPT = {
         dev stop, dev pause, dev resume, dev down, dev clean""",
     "It streams to an agent, and the masters only relay it.": """
         exec, cp, forward, compose exec, compose cp, task exec, task attach, volume load""",
+    "It changes only a file on an agent. test_missing_disks.py repeats it.": "agent accept-mount",
     "It injects and judges its own fault. test_drill_rules.py resends its request.": """
         drill leader, drill machine, drill zone""",
     "It asks one master for a snapshot, which changes no state.": "snapshot save",

@@ -206,10 +206,13 @@ class Probes:
         if cluster.status()["level"] >= 5:
             self.commands_add("volume ls --unknown", "volume rm --unknown nothing")
             self.routes_add("unknown-replicas", "", "DELETE unknown-replicas/none {}")
+            self.commands_add("agent accept-mount nothing /none")
+            self.routes_add("", "/mounts/accept", "POST mounts/accept {}")
             self.restore_points_add()
             self.backups_add()
             self.drills_add()
             self.incidents_add()
+            self.all["exit proxy ", "json proxy "] = self.proxy
             self.routes_add("scrub", "", "POST scrub {}")
 
     def level_3_add(self) -> None:
@@ -237,6 +240,14 @@ class Probes:
         self.routes_add("restore-points volume-protections volume-jobs/JOB", "",
                         "POST volume-snapshots {}\nPOST volume-protections {}\nPOST volume-jobs/JOB/cancel {}\n"
                         "POST restore-points/1/restore {}\nDELETE restore-points/1 {}")
+
+    def proxy(self) -> set:
+        """The image does not exist, so the proxy never serves. It is removed again, or other probes would see it."""
+        lines = self.command("proxy up --address nonsense")
+        lines |= self.command("proxy up -d --no-failover --image oci:/nonexistent:traefik", "-o", "json")
+        lines |= self.command("proxy status", "-o", "json")
+        self.cluster.must("compose", "-p", "proxy", "down", "--volumes")
+        return lines
 
     def incidents_add(self) -> None:
         self.commands_add("incidents --search none", "incidents 999999")

@@ -8,6 +8,8 @@
 #include "agent/api/files.h"
 #include "agent/api/metrics.h"
 #include "agent/api/routes.h"
+#include "agent/common/mount_records.h"
+#include "base/log.h"
 #include "agent/images/images.h"
 #include "base/check.h"
 #include "base/err_cause.h"
@@ -112,6 +114,32 @@ static void upload_handle(struct agent_api *a, const struct http_request *reques
         unbuilt_handle(a, request);
 }
 
+/* Applies to the deepest recorded mount point at or above the path. A disk that is mounted there stays guarded. */
+static void mount_accept_handle(struct agent_api *a, const struct http_request *request) {
+    char point[PATH_MAX], record[MOUNT_RECORD_BYTES];
+    int work_fd = a->options.store->work_fd;
+    struct err err;
+    if (strcmp(request->method, "POST") != 0) {
+        operator_reply_method(request, "POST");
+        return;
+    }
+    bool found = http_query_get(request->query, "path", point, sizeof point) == 0;
+    while (found && !mount_record_load(work_fd, point, record))
+        found = mount_path_ascend(point);
+    if (!found) {
+        http_reply_text(
+            request->exchange, 404,
+            "No task on this agent has used a mount point at that path: use the path that conclave status shows");
+    } else if (mount_record_save(work_fd, point, mount_table_has(point) ? MOUNT_UNIDENTIFIED : MOUNT_ACCEPTED, &err) !=
+               0) {
+        http_reply_text(request->exchange, 500, err.text);
+    } else {
+        mount_note_remove(work_fd, point, MOUNT_NOTE_CHANGED);
+        log_event(LOG_INFO, "mount_accepted", "path=%s", point);
+        http_reply_text(request->exchange, 204, NULL);
+    }
+}
+
 enum methods { READS, ANY_METHOD };
 
 static const struct agent_route {
@@ -137,6 +165,7 @@ static const struct agent_route {
     {"/files/times", READS, RIGHT_RUN, times_handle},
     {"/files/tasks", READS, RIGHT_RUN, tasks_handle},
     {"/files/debug", READS, RIGHT_ADMIN, real_paths_handle},
+    {"/mounts/accept", ANY_METHOD, RIGHT_OPERATE, mount_accept_handle},
     {VOLUME_ARCHIVE_PATH, ANY_METHOD, RIGHT_ADMIN, archive_handle},
     {PUSHED_UPLOAD_PATH, ANY_METHOD, RIGHT_ADMIN, upload_handle},
     {"/api/v1", ANY_METHOD, RIGHT_VIEW_OWN, operator_handle},
@@ -195,11 +224,17 @@ static bool guard_admits(struct agent_api *a, const struct http_request *request
            http_guard_admits(request, guard_fill_any_host, a);
 }
 
+static enum file_access file_access_of(const struct agent_route *route) {
+    if (route->handle == tasks_handle) return FILES_LIST_TASKS;
+    return route->handle == browse_handle ? FILES_BROWSE : FILES_READ;
+}
+
 static bool route_allows(struct agent_api *a, const struct agent_route *route, const struct http_request *request) {
     char path[FILES_PATH_BYTES];
     if (route->right == RIGHT_RUN && http_query_get(request->query, "path", path, sizeof path) == 0)
-        return files_allow(&a->options, request, path);
-    bool own_api = route->handle == metrics_handle || route->handle == archive_handle || route->handle == upload_handle;
+        return files_allow(&a->options, request, path, file_access_of(route));
+    bool own_api = route->handle == metrics_handle || route->handle == archive_handle ||
+                   route->handle == upload_handle || route->handle == mount_accept_handle;
     return permits_allow(a->options.permits, request, (struct permit_need){.right = route->right, .own_api = own_api});
 }
 

@@ -29,7 +29,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "wire/resources_use.h"
-#include "wire/resources/system_paths.h"
+#include "wire/system_paths.h"
 #include "wire/task_container.h"
 #include "wire/task_fields.h"
 #include "wire/task_labels.h"

@@ -53,6 +53,8 @@ static void host_describe(const struct container_order *o, struct arena *arena, 
     if (o->parent_sandbox) m->parent_sandbox = join(arena, o->work, "/", o->parent_sandbox);
     m->volumes = join(arena, o->work, "/volumes/", role);
     m->role = lend(o->role);
+    m->shared_paths = lend(o->shared_paths);
+    m->has_guards_mounts = m->guards_mounts = o->guards_mounts;
     m->any_host_path = o->any_host_path;
     m->has_confined = m->confined = o->confined;
     m->has_storage_guarded = m->storage_guarded = o->storage_guarded;

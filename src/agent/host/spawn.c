@@ -21,6 +21,7 @@
 #include "agent/common/preparer.h"
 #include "agent/shim/shim.h"
 #include "agent/host/spawn_mounts.h"
+#include "agent/host/strays.h"
 #include "agent/volumes/disk/locks.h"
 #include "base/text_file.h"
 
@@ -130,7 +131,8 @@ static int network_join(int pid_fd) {
 
 static const char *steps_take(const struct child *child) {
     const struct spawn *s = child->spawn;
-    char *const envp[] = {s->mark, s->network_mark, crash_point_variable(), NULL};
+    char *replaceable = (char *)(s->replaceable ? STRAY_REPLACEABLE "1" : STRAY_REPLACEABLE "0");
+    char *const envp[] = {s->mark, s->network_mark, replaceable, crash_point_variable(), NULL};
     if (setsid() < 0) return "creating a session";
     if (groups_enter(child->groups, child->in_v2) != 0) return "entering the shim cgroup";
     if (s->containment->user_namespace && user_map(child) != 0) return "mapping the user";

@@ -31,6 +31,7 @@ struct spawn {                             /* all borrowed; paths are absolute *
     const char *tmp;                       /* becomes the task's /tmp and /var/tmp */
     const char *resolv_conf;               /* covers the host's; NULL: as `containment` says */
     char *mark, *network_mark;             /* its two variables (strays.h); NULL: none */
+    bool replaceable;                      /* it also gets STRAY_REPLACEABLE */
     int program_fd;                        /* the shim's program */
     int preparer_fd;                       /* the preparer's program; 0: the container needs no preparation */
     bool volumes;                          /* the container has named volumes */

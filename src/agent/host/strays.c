@@ -99,6 +99,15 @@ static bool is_of_our_network(int proc_fd, const char *pid, const char *variable
     return !strcmp(its, ours) || !strcmp(its, STRAY_NETWORK "0") || faccessat(proc_fd, record, F_OK, 0) == 0;
 }
 
+/* A directory that was only moved or unmounted may return, and the agent then controls the task again. */
+static bool is_obsolete(int proc_fd, const char *pid, const char variables[MARK_BYTES_MAX]) {
+    char cwd[300];
+    struct stat st;
+    (void)snprintf(cwd, sizeof cwd, "%s/cwd", pid);
+    return memmem(variables, MARK_BYTES_MAX, STRAY_REPLACEABLE "1", sizeof STRAY_REPLACEABLE "1") &&
+           fstatat(proc_fd, cwd, &st, 0) == 0 && st.st_nlink == 0;
+}
+
 static void stray_count(int proc_fd, const char *pid, const char *directory, const char *endpoint, struct strays *ret) {
     char mark[MARK_BYTES_MAX] = {0};
     struct resources taken = {0};
@@ -109,6 +118,8 @@ static void stray_count(int proc_fd, const char *pid, const char *directory, con
         return;
     (void)resources_add(&ret->used, &taken); /* ports that two of them have are counted with the first */
     resources_done(&taken);
+    if (ret->obsolete_n < STRAYS_OBSOLETE_MAX && is_obsolete(proc_fd, pid, mark))
+        ret->obsolete[ret->obsolete_n++] = (pid_t)strtol(pid, NULL, 10);
     if (ret->n++ > 0) return;
     ret->pid = (pid_t)strtol(pid, NULL, 10);
     (void)snprintf(ret->directory, sizeof ret->directory, "%.511s", directory);

@@ -16,15 +16,19 @@
 #include "base/buf.h"
 #include "wire/resources.h"
 
-#define STRAY_MARK        "CONCLAVE_SHIM="
-#define STRAY_NETWORK     "CONCLAVE_SHIM_NETWORK="
-#define STRAY_NETWORK_MAX 64
+#define STRAY_MARK          "CONCLAVE_SHIM="
+#define STRAY_NETWORK       "CONCLAVE_SHIM_NETWORK="
+#define STRAY_NETWORK_MAX   64
+#define STRAY_REPLACEABLE   "CONCLAVE_SHIM_REPLACEABLE=" /* a third variable: 1 for a service copy without volumes */
+#define STRAYS_OBSOLETE_MAX 64
 
 struct strays {
     size_t n;
-    struct resources used; /* what they take together; owned */
-    pid_t pid;             /* of the shim of one of them, */
-    char directory[512];   /* and where it was started */
+    struct resources used;               /* what they take together; owned */
+    pid_t pid;                           /* of the shim of one of them, */
+    char directory[512];                 /* and where it was started */
+    pid_t obsolete[STRAYS_OBSOLETE_MAX]; /* the first replaceable shims whose directory was deleted */
+    size_t obsolete_n;
 };
 
 /* Appends the variable with its NUL. */

@@ -279,6 +279,7 @@ static int shim_start(struct runner *r, const struct instance *task, int notice_
         .resolv_conf = resolv_conf_find(r, task->attached ? NULL : task->network_of, resolv_conf, sizeof resolv_conf),
         .mark = marked ? (char *)mark.data : NULL,
         .network_mark = r->network_mark,
+        .replaceable = task->replaceable,
         .program_fd = r->program_fd,
         .preparer_fd = task->prepared ? r->preparer_fd : 0,
         .volumes = volumes_task_claims(task),

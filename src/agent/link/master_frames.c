@@ -272,6 +272,10 @@ static void welcome_deliver(struct master_link *m, const struct inbox_event *eve
     conclave__link__welcome__free_unpacked(w, NULL);
 }
 
+uint64_t master_link_agent_timeout_ms(const struct master_link *m) {
+    return m->agent_timeout_ms;
+}
+
 static void position_take(const struct master_link *m, const Conclave__Link__TimelinePosition *position) {
     witness_update(&m->options.store->witness, m->fence.incarnation, timeline_position_read(position));
 }
@@ -300,6 +304,7 @@ static void welcome_take(struct conn *c, const Conclave__Link__Welcome *w, const
     relay_follow(m, w);
     m->fence = fence;
     m->handles_stalls = w->handles_stalls;
+    m->agent_timeout_ms = w->agent_timeout_ms;
     position_take(m, w->position);
     if (w->rolled_back) m->options.store->witness.rollback_wall_ms = clock_wall_ms();
     m->ping_ms = ping_ms_valid(w->ping_ms) ? w->ping_ms : 1000;

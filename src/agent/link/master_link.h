@@ -93,6 +93,8 @@ void master_link_set_blocked(struct master_link *m, uint32_t blocked_ms);
 
 /* True while a leader has us, and its fence is on disk. */
 bool master_link_is_welcome(const struct master_link *m);
+/* The agent_timeout_ms of the last Welcome. */
+uint64_t master_link_agent_timeout_ms(const struct master_link *m);
 /* An update waits for a leader, so the agent does not wait for its turn among thousands. */
 void master_link_hurry(struct master_link *m);
 /* "HOST:PORT" of the leader that has us, or "". */

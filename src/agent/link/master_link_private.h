@@ -63,7 +63,8 @@ struct master_link {
     bool relayed;          /* the last Welcome came through a follower */
     struct address direct; /* of the leader that sent it */
     uint64_t direct_wait_ms;
-    struct fence fence;  /* of the last Welcome */
+    struct fence fence; /* of the last Welcome */
+    uint64_t agent_timeout_ms;
     bool welcome_saved;  /* that Welcome is on disk, and its link still stands */
     bool handles_stalls; /* as it says */
     uint32_t blocked_ms; /* master_link_set_blocked */

@@ -11,6 +11,7 @@
 
 #include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
+#include "agent/prepare/mount_guard.h"
 #include "agent/prepare/paths.h"
 #include "wire/task_labels.h"
 
@@ -58,6 +59,25 @@ static int directory_make(const struct job *job, const char *path, struct err *e
     return 0;
 }
 
+int host_mounts_await(struct job *job, struct err *err) {
+    const struct container_request *r = &job->request;
+    const char *points[sizeof r->volumes / sizeof *r->volumes] = {0};
+    int rc = 0;
+    /* Several paths may be on one disk, so all are examined before the first wait ends. */
+    for (size_t i = 0; i < r->volume_n; i++)
+        if (r->volumes[i].kind == VOLUME_HOST) points[i] = mount_guard_missing(job, r->volumes[i].source);
+    for (size_t i = 0; rc == 0 && i < r->volume_n; i++) {
+        const char *path = r->volumes[i].source;
+        bool accepted = false;
+        for (const char *point = points[i]; rc == 0 && point; point = mount_guard_missing(job, path)) {
+            job->step = text_of("mount the volume %.150s", r->volumes[i].target);
+            rc = mount_guard_await(job, point, &accepted, err);
+        }
+        if (rc == 0 && accepted && is_missing(path)) rc = directory_make(job, path, err);
+    }
+    return rc;
+}
+
 int host_mount_open(const struct job *job, const char *path, struct err *err) {
     int fd = host_path_open(job, path, err);
     if (fd >= 0 || !job->order->unmade_paths || !is_missing(path)) return fd;
@@ -74,6 +94,8 @@ int host_mount_open(const struct job *job, const char *path, struct err *err) {
 
 int host_mount_check(const struct job *job, const char *path, struct err *err) {
     const char *rest;
+    int rc = mount_guard_check(job, path, err);
+    if (rc) return rc;
     bool creates = job->order->unmade_paths && is_missing(path) && !unmade_find(job, path);
     if (creates && parent_open(job, path, &rest) >= 0) return 0;
     int fd = creates ? host_path_open(job, path, err) : host_mount_open(job, path, err);
@@ -120,6 +142,8 @@ static bool is_remote(const char *path) {
 int host_mounts_report(const struct job *job, struct err *err) {
     const struct container_request *r = &job->request;
     const char *list = "";
+    for (const struct container_volume *v = r->volumes; v < r->volumes + r->volume_n; v++)
+        if (v->kind == VOLUME_HOST && !is_remote(v->source)) mount_guard_record(job, v->source);
     if (!job->order->unmade_paths) return 0;
     for (const struct container_volume *v = r->volumes; v < r->volumes + r->volume_n; v++)
         if (v->kind == VOLUME_HOST && strlen(list) + strlen(v->source) + 2 <= HOST_PATHS_BYTES && is_remote(v->source))

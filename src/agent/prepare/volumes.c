@@ -103,7 +103,8 @@ static int mount_points_add(const struct job *job, const struct mounted *parent,
 int mounts_open(struct job *job, const char *image, struct mounts *mounts, struct err *err) {
     struct container_request *r = &job->request;
     const struct mounted *opened = mounts->items + mounts->n;
-    int rc = named_volumes_lock(job, err);
+    int rc = host_mounts_await(job, err);
+    if (rc == 0) rc = named_volumes_lock(job, err);
     qsort(r->volumes, r->volume_n, sizeof *r->volumes, by_target);
     for (size_t i = 0; rc == 0 && i < r->volume_n; i++) {
         job->step = text_of("mount the volume %.150s", r->volumes[i].target);

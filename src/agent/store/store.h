@@ -21,6 +21,7 @@
  *   meta/halt         a request to stop all tasks (agent/halt/request.h); empty: there is none
  *   meta/drill        the last drill that was to cut this host off (agent/drills/drills.h)
  *   meta/networks     the views of the networks of stacks, while it is on any (agent/network/fabric.h)
+ *   meta/mounts/      the mount points that tasks have used through host paths (agent/common/mount_records.h)
  *   meta/probe        one byte that is overwritten to detect a stalled disk (agent/stall/watch.h)
  *   meta/launches     the journal (journal.h)
  *   containers/...    container_dir.h

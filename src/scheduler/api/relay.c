@@ -450,6 +450,12 @@ static bool bulk_start(struct relay relay, const struct agent *agent, const char
     return relay_start(&relay, &request);
 }
 
+void relay_agent_change(const struct call *call, const struct agent *agent, const char *target) {
+    const struct relay relay = {.call = *call, .kind = RELAY_EXECS, .failed = exec_failed};
+    if (!bulk_start(relay, agent, target, "application/json", NULL))
+        reply_unavailable(call->x, "This master has too many requests to agents in progress: try again");
+}
+
 void relay_image(const struct call *call, const struct agent *agent, const char *target) {
     const struct relay relay = {.call = *call, .kind = RELAY_IMAGES, .failed = exec_failed};
     if (!bulk_start(relay, agent, target, PUSHED_BODY_TYPE, NULL))

@@ -39,6 +39,8 @@ void relay_agent(const struct call *call, const struct agent *agent, const char 
 void relay_exec(const struct call *call, const struct agent *agent, const struct buf *body, bool streams);
 /* Hands a save or a piece of a load to an agent, at full speed. With a file name the answer is a download. */
 void relay_volume(const struct call *call, const struct agent *agent, const char *target, const char *file_name);
+/* Hands a change with an empty or JSON body to an agent. */
+void relay_agent_change(const struct call *call, const struct agent *agent, const char *target);
 /* Hands a request of a push to an agent in the same way. */
 void relay_image(const struct call *call, const struct agent *agent, const char *target);
 

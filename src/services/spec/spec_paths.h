@@ -6,6 +6,7 @@
 #define CONCLAVE_SERVICES_SPEC_SPEC_PATHS_H
 
 #include "services/spec/spec.h"
+#include "wire/system_paths.h"
 
 #define HOST_PATHS_LEVEL 3
 #define HOST_PATH_BYTES  1025
@@ -17,10 +18,6 @@ static inline bool is_host_path(const char *name) {
 /* Whether `path` is `directory`, or lies below it. */
 bool host_path_within(const char *path, const char *directory);
 bool host_paths_overlap(const char *a, const char *b);
-/* Whether the path belongs to the operating system, so that a copy means that of whichever machine it runs on. */
-bool host_path_is_system(const char *path);
-/* Whether a list whose paths are joined by ':' has this one. */
-bool host_paths_have(const char *list, const char *path);
 
 /* Writes the source of the i-th mount. False: that is no host path. */
 bool spec_host_path(const Conclave__Services__Spec *spec, size_t i, char ret[HOST_PATH_BYTES]);

@@ -21,7 +21,7 @@
 #define START_CHECK_MS    5000 /* Docker's start_interval */
 #define CHECK_MS          5000 /* the interval and the timeout of a readiness check */
 #define FAILOVER_CHECK_MS 1000 /* the start_interval with x-failover, because dependents wait for the first success */
-#define OWN_ENTRIES       21   /* variables or labels that are added to those of the specification */
+#define OWN_ENTRIES       22   /* variables or labels that are added to those of the specification */
 
 static void *memory(struct arena *arena, size_t size) {
     void *ret = arena_alloc(arena, size);
@@ -187,14 +187,14 @@ static bool has_label(const Conclave__Services__Spec *spec, const char *key) {
     return false;
 }
 
-static char *subpaths_text(struct arena *arena, const Conclave__Services__Spec *spec) {
+static char *paths_join(struct arena *arena, char *const *paths, size_t count) {
     size_t size = 0;
-    for (size_t i = 0; i < spec->n_subpaths; i++)
-        size += strlen(spec->subpaths[i]) + 1;
+    for (size_t i = 0; i < count; i++)
+        size += strlen(paths[i]) + 1;
     if (size == 0) return NULL;
     char *text = memory(arena, size), *end = text;
-    for (size_t i = 0; i < spec->n_subpaths; i++)
-        end = stpcpy(stpcpy(end, i ? ":" : ""), spec->subpaths[i]);
+    for (size_t i = 0; i < count; i++)
+        end = stpcpy(stpcpy(end, i ? ":" : ""), paths[i]);
     return text;
 }
 
@@ -205,7 +205,7 @@ static void stack_labels_add(struct arena *arena, Mesos__V1__Labels *to, const s
     label_add(arena, to, LABEL_KEPT_FILES, (char *)recipe->kept_files);
     label_add(arena, to, LABEL_HOST_PATHS, (char *)recipe->host_paths);
     label_add(arena, to, LABEL_SETUP_STEP, (char *)recipe->setup_step);
-    label_add(arena, to, LABEL_SUBPATHS, subpaths_text(arena, recipe->spec));
+    label_add(arena, to, LABEL_SUBPATHS, paths_join(arena, recipe->spec->subpaths, recipe->spec->n_subpaths));
     if (recipe->spec->image && recipe->docker_process) label_add(arena, to, LABEL_DOCKER_PROCESS, (char *)"true");
     if (recipe->spec->stdin_open) label_add(arena, to, LABEL_STDIN_OPEN, (char *)"true");
     if (!h) return;
@@ -266,6 +266,7 @@ static Mesos__V1__Labels *labels_of(struct arena *arena, const struct task_recip
     also_labels_add(arena, ret, spec, ports);
     if (spec->confined) label_add(arena, ret, LABEL_CONFINED, (char *)"true");
     if (spec->one_off && !spec->one_off->detached) label_add(arena, ret, LABEL_ATTACHED, (char *)"true");
+    label_add(arena, ret, LABEL_SHARED_PATHS, paths_join(arena, spec->shared_paths, spec->n_shared_paths));
     if (spec->stack) stack_labels_add(arena, ret, recipe);
     return ret->n_labels ? ret : NULL;
 }

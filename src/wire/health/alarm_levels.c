@@ -25,10 +25,13 @@ static const char *const released[] = {of_level_1, of_level_2, of_level_3, of_le
 
 /* These report a real loss of redundancy or function, which older releases missed. */
 static const char at_every_level[] = "AGENTS_SILENT AGENT_DISK_STALLED AGENT_STALLED DATA_DAMAGED MASTERS_ROLLED_BACK "
-                                     "MASTER_LINK_BROKEN MASTER_STALLED STANDBY_LINK_BROKEN ";
+                                     "MASTER_LINK_BROKEN MASTER_STALLED STANDBY_LINK_BROKEN AGENT_MOUNT_MISSING ";
 
 /* These say only that an upgrade is not finished. */
 static const char of_upgrades[] = "VOLUME_AGENT_TOO_OLD VOLUME_NOT_KEPT ";
+
+/* The cluster works despite these, and their cause may be intended. */
+static const char of_host_changes[] = "AGENT_MOUNT_CHANGED AGENT_ORPHANS ";
 
 static bool has_code(const char *list, const char *code) {
     size_t len = strlen(code);
@@ -38,7 +41,7 @@ static bool has_code(const char *list, const char *code) {
 }
 
 bool alarm_only_warns(const char *code, uint32_t level) {
-    if (has_code(of_upgrades, code)) return true;
+    if (has_code(of_upgrades, code) || has_code(of_host_changes, code)) return true;
     if (has_code(at_every_level, code)) return false;
     if (level == 0 || level > sizeof released / sizeof *released) return false;
     for (uint32_t i = 0; i < level; i++)

@@ -18,7 +18,7 @@ PLAIN = """/ /page /health /ready /version /redirect /metrics /metrics/snapshot 
     for word in """status agents agents/release-brake frameworks tasks stacks volumes http_sd traefik overview machines
     frameworks/why demand masters series diff files/read files/browse files/download exec volumes/archive stats whoami
     audit ca join events hash read snapshots snapshot scrub archive log files/times files/tasks usage images
-    images/upload survival unknown-replicas restore-points volume-jobs volume-snapshots volume-protections
+    images/upload survival unknown-replicas restore-points volume-jobs volume-snapshots volume-protections mounts/accept
     backups backups/status backups/target backups/key backups/runs backups/tests backups/recovery
     backups/recovery/machines backups/recovery/volumes backups/recovery/finish drills incidents""".split()
 ]

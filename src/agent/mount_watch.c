@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/mount_watch.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/common/mount_records.h"
+#include "agent/store/container_launch.h"
+#include "base/log.h"
+#include "base/text_file.h"
+#include "wire/container_request.h"
+#include "wire/system_paths.h"
+
+#define LOCAL_TYPES "ext2:ext3:ext4:xfs:btrfs:zfs:f2fs:bcachefs:tmpfs"
+#define SHOWN_BYTES 200
+#define SHELL_SAFE  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
+
+/* ---- tasks of an earlier release ---- */
+
+static void path_adopt(int work_fd, const char *path) {
+    char record[MOUNT_RECORD_BYTES];
+    struct mount_entry m;
+    mount_table_find(path, &m);
+    if (!host_paths_have(LOCAL_TYPES, m.type) || !mount_point_holds_data(m.point, !strcmp(m.type, "tmpfs"))) return;
+    if (!mount_record_load(work_fd, m.point, record))
+        (void)mount_record_save(work_fd, m.point, MOUNT_UNIDENTIFIED, NULL);
+}
+
+static void task_adopt(int work_fd, const struct instance *task) {
+    struct container_request request;
+    struct launch *launch;
+    struct err err;
+    if (!task->prepared || !task->path || container_launch_load(work_fd, task->path, &launch, &err) != 0) return;
+    const Mesos__V1__TaskInfo *info = launch->tasks[0].info;
+    size_t count = info && container_request_read(info->container, &request, &err) == 0 ? request.volume_n : 0;
+    for (const struct container_volume *v = request.volumes; v < request.volumes + count; v++)
+        if (v->kind == VOLUME_HOST && !host_path_is_system(v->source)) path_adopt(work_fd, v->source);
+    launch_free(launch);
+}
+
+void mount_watch_adopt(const struct store *store, const struct engine *engine) {
+    if (faccessat(store->work_fd, MOUNT_RECORDS, F_OK, 0) == 0) return;
+    for (const struct instance *task = NULL; (task = task_table_next(engine_tasks(engine), task));)
+        if (task->has_volumes) task_adopt(store->work_fd, task);
+}
+
+/* ---- alarms ---- */
+
+struct noted {
+    unsigned count;
+    char point[SHOWN_BYTES]; /* of the first note */
+};
+
+static bool is_locked(int dir_fd, const char *name) {
+    int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return false;
+    bool locked = flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+    (void)close(fd);
+    return locked;
+}
+
+static void note_count(int dir_fd, const char *name, struct noted *noted) {
+    if (noted->count || text_file_read(dir_fd, name, noted->point, sizeof noted->point)) noted->count++;
+    for (char *at = noted->point; *at; at++)
+        if ((unsigned char)*at < ' ' || (unsigned char)*at > '~' || *at == '\'') *at = '?';
+}
+
+/* With private mount propagation, a waiting preparer cannot see by itself that the disk is back. */
+static void missing_note_check(int dir_fd, const char *name, struct noted *noted) {
+    char point[PATH_MAX];
+    if (!is_locked(dir_fd, name) || !text_file_read(dir_fd, name, point, sizeof point)) return;
+    if (mount_table_has(point))
+        (void)unlinkat(dir_fd, name, 0);
+    else
+        note_count(dir_fd, name, noted);
+}
+
+static void notes_read(int work_fd, struct noted *missing, struct noted *changed) {
+    int fd = openat(work_fd, MOUNT_NOTES, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) return;
+    DIR *dir = fdopendir(fd);
+    if (!dir) {
+        (void)close(fd);
+        return;
+    }
+    for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
+        if (strstr(e->d_name, MOUNT_NOTE_CHANGED)) note_count(fd, e->d_name, changed);
+        if (strstr(e->d_name, MOUNT_NOTE_MISSING)) missing_note_check(fd, e->d_name, missing);
+    }
+    (void)closedir(dir);
+}
+
+static bool alarm_update(struct agent_profile *profile, size_t which, const struct noted *noted) {
+    static const struct {
+        const char *code, *text, *next;
+    } texts[] = {
+        [HOST_MOUNT_MISSING] = {"AGENT_MOUNT_MISSING", "is not mounted, so tasks that use it are waiting",
+                                "mount the disk; to start without its data instead"},
+        [HOST_MOUNT_CHANGED] = {"AGENT_MOUNT_CHANGED", "is on a different file system than before",
+                                "mount the original disk and restart its services; if the change is intended"},
+    };
+    struct host_alarm now = {0};
+    if (noted->count) {
+        const char *quote = noted->point[strspn(noted->point, SHELL_SAFE)] ? "'" : "";
+        now.code = texts[which].code;
+        (void)snprintf(now.text, sizeof now.text, "%.90s %s%s", noted->point, texts[which].text,
+                       noted->count > 1 ? " (one of several)" : "");
+        (void)snprintf(now.next, sizeof now.next, "%s, run conclave agent accept-mount %.80s %s%s%s", texts[which].next,
+                       profile->hostname, quote, noted->point, quote);
+    }
+    if (!strcmp(now.text, profile->alarms[which].text)) return false;
+    profile->alarms[which] = now;
+    if (now.code) log_event(LOG_WARN, "mount_alarm", "code=%s %s; next: %s", now.code, now.text, now.next);
+    return true;
+}
+
+bool mount_watch_tick(const struct store *store, struct agent_profile *profile) {
+    struct noted missing = {0}, changed = {0};
+    notes_read(store->work_fd, &missing, &changed);
+    bool updated = alarm_update(profile, HOST_MOUNT_MISSING, &missing);
+    return alarm_update(profile, HOST_MOUNT_CHANGED, &changed) || updated;
+}
