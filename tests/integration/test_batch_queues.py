@@ -82,6 +82,11 @@ def test_a_colleague_gets_the_next_free_slot(bed, home):
     assert "is older" not in why
 
 
+def test_sbatch_takes_its_role_from_the_environment(bed, home):
+    slurm(bed, home, "sbatch", "--wrap", "sleep 1000", CONCLAVE_ROLE="lab")
+    assert [batch["role"] for batch in active(bed)] == ["lab"]
+
+
 def power_cycle(bed):
     bed.hosts.power_cut()
     bed.hosts.power_on()

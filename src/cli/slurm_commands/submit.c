@@ -158,6 +158,12 @@ static int job_submit(struct submit *r, const char *const *words, const char *na
         return slurm_fail("the script or its options exceed the size limit");
     }
     const struct slurm_submission submission = {(const char *)r->script.data, (const char *)r->options.data};
+    char *role = getenv("CONCLAVE_ROLE");
+    line[n++] = (char *)"run";
+    if (role && *role) {
+        line[n++] = (char *)"--role";
+        line[n++] = role;
+    }
     while (*words)
         line[n++] = (char *)*words++;
     line[n++] = (char *)name;
@@ -250,7 +256,7 @@ static bool is_asked(const struct submit *r, enum sbatch_option option) {
 }
 
 static int sbatch_run(struct submit *r, int argc, char **argv) {
-    static const char *const words[] = {"run", "--detach", "--", NULL};
+    static const char *const words[] = {"--detach", "--", NULL};
     uint64_t number;
     if (variables_read(r) || options_read(r, argc, argv, sbatch_options)) return 1;
     const char *path = optind < argc ? argv[optind++] : NULL;
@@ -284,7 +290,7 @@ static void input_report(void) {
 
 /* The job is a script that calls its own srun. What it writes stays with its task, and is followed from there. */
 static int srun_run(struct submit *r, int argc, char **argv) {
-    static const char *const words[] = {"run", "--detach", "--env=SLURM_WRAP_OUTPUT=", "--", NULL};
+    static const char *const words[] = {"--detach", "--env=SLURM_WRAP_OUTPUT=", "--", NULL};
     static const struct verb logs = {"batch", "logs", batch_logs_main, .operands = "BATCH [INDEX]", .help = ""};
     struct batch_client c;
     uint64_t number;
