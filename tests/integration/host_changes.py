@@ -140,6 +140,21 @@ def a_login_follows_every_change_of_the_address(site: HostTestbed) -> None:
         host.sh("runuser -u bob conclave ps")
 
 
+def a_floating_address_never_becomes_the_hosts_own(site: HostTestbed) -> None:
+    """The host gets a new address while it holds a floating one, which is then the first on its interface."""
+    host, original = site.first, site.first.address
+    renew = "ip address replace 10.0.0.200/32 dev eth0 valid_lft 5 preferred_lft 5"
+    host.sh(f"{renew}; systemd-run --unit floating sh -c 'while {renew}; do sleep 0.5; done'")
+    host.sh(f"ip address delete {original}/24 dev eth0; ip address add 10.0.0.14/24 dev eth0")
+    host.address = "10.0.0.14"
+    chosen = site.until("a new address", lambda: re.findall(r"new=(10\.0\.0\.(?:14|200))\b", host.journal()))
+    assert set(chosen) == {host.address}, chosen
+    site.works()
+    host.sh("systemctl stop floating")
+    host.renumber(original)
+    site.works()
+
+
 def a_worker_joins(site: HostTestbed) -> None:
     site.hosts.join(site.hosts.install("worker", "10.0.0.2"))
     site.deploy(site.machine("worker"), 8002)
@@ -324,6 +339,7 @@ SHORT = (
 )
 LONG = (
     a_login_follows_every_change_of_the_address,
+    a_floating_address_never_becomes_the_hosts_own,
     a_running_stack_uses_a_new_name_server,
     the_address_appears_after_the_services_have_started,
     a_clone_of_the_only_host_runs_nothing,
