@@ -4,6 +4,7 @@ services:
   keepalived:
     environment:
       FLOATING_HOOK: /hooks/openstack.sh
+      FLOATING_HOOK_CHECK: "true"
       OS_AUTH_URL: ${OS_AUTH_URL:?set it to the URL of the Identity API}
       OS_APPLICATION_CREDENTIAL_ID: ${OS_APPLICATION_CREDENTIAL_ID:?create an application credential}
       OS_REGION_NAME: ${OS_REGION_NAME:-}

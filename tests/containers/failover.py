@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""A stateless site with x-failover behind examples/floating-ip, on three hosts with the default timeouts.
+"""A stateless site with x-failover behind examples/floating-ip, on three hosts with two interfaces and the default
+timeouts.
 
 The site must respond within 15 s of each power cut, and lesser faults must not restart it."""
 
@@ -15,31 +16,42 @@ import time
 import pytest
 from rig import PATIENCE, enter  # isort: skip (it adds tests/lib to the path)
 
+import floating_ip
 from cluster import Node, wait_until
-from floating_site import ADDRESS, KEEPALIVED, WEB, FloatingSite
+from floating_site import ADDRESS, KEEPALIVED, WEB, FloatingSite, PublicSite, TwoInterfaceHosts
 from shop_hosts import PoweredHosts
 from stack_hosts import who
 
 CUTS = 9
 OUTAGE_MAX_S = 15
+ALARM_MAX_S = 60
 WATCH_S = 15  # three times the delay after which x-failover replaces a copy
 SATURATION_S = 600
 
 
 @pytest.fixture(scope="module")
 def deployed():
-    with PoweredHosts(election_ms=None) as hosts:
+    floating_ip.host_programs_install()
+    with TwoInterfaceHosts() as hosts:
         site = FloatingSite(hosts)
         site.site_up()
-        site.address_up()
         yield site
 
 
 @pytest.fixture
 def site(deployed):
     deployed.hosts.whole()
+    deployed.address_up()
     deployed.settled()
-    return deployed
+    yield deployed
+    deployed.hosts.down("floating-ip")
+
+
+@pytest.fixture
+def public(deployed):
+    deployed.hosts.whole()
+    yield PublicSite(deployed.hosts)
+    deployed.hosts.down("floating-ip")
 
 
 def leadership_move(hosts: PoweredHosts, agent: Node) -> None:
@@ -86,7 +98,7 @@ def nothing_restarts(site: FloatingSite):
     assert (tasks(site), site.visit()[0]) == (before, serving)
 
 
-def test_cuts(site):
+def cut_repeatedly(site: FloatingSite) -> None:
     """The lost host always has the only copy and the address. In every other cut it also has the leader."""
     hosts, outages = site.hosts, []
     for number in range(CUTS):
@@ -97,7 +109,76 @@ def test_cuts(site):
         hosts.power_on(victim)
         hosts.whole()
     print(f"\nmin {min(outages):.1f} s, median {statistics.median(outages):.1f} s, max {max(outages):.1f} s")
+    site.settled()
     assert max(outages) <= OUTAGE_MAX_S
+
+
+def test_cuts(site):
+    cut_repeatedly(site)
+
+
+def test_interfaces(public):
+    """The address is on the public interface, and VRRP on the private one."""
+    public.address_up()
+    cut_repeatedly(public)
+
+
+def test_hetzner(public):
+    """There is no VRRP, and the mock delivers the address only to the assigned server."""
+    with public.hosts.public.hetzner() as cloud:
+        public.address_up(**cloud.variables)
+        cut_repeatedly(public)
+        assert len(cloud.assignments) == CUTS + 1
+
+
+def test_partition(public):
+    """The holder loses the private network but still reaches the cloud, and its copy of the site keeps running."""
+    with public.hosts.public.hetzner() as cloud:
+        public.address_up(**cloud.variables)
+        old = public.settled()
+        with public.dropping(old, "iifname eth0", "oifname eth0"):
+            wait_until("the address moves", PATIENCE, lambda: len(cloud.assignments) > 1, 0.2)
+            time.sleep(45)  # The old holder would repeat its hook within 30 s.
+            assert old in public.holders()
+            assert len(cloud.assignments) == 2
+        public.hosts.whole()
+        public.settled()
+
+
+def test_alarms(public):
+    """Each failure raises its alarm within a minute, and restarts nothing."""
+    hosts = public.hosts
+
+    def expect(code: str, text: str) -> None:
+        before, began = tasks(public), time.monotonic()
+        hosts.alarm(code, text)
+        took = time.monotonic() - began
+        print(f"\n{code} ({text}) after {took:.1f} s", end="")
+        assert took <= ALARM_MAX_S
+        assert tasks(public) == before
+
+    def cleared() -> None:
+        wait_until("no alarm", PATIENCE, lambda: not any("FLOATING" in code for code, _ in hosts.alarms()), 0.5)
+
+    public.address_up(FLOATING_PEERS="10.77.0.201,10.77.0.202")
+    expect("FLOATING_IP_UNASSIGNED", "no connected host")
+    public.address_up()
+    holder = public.settled()
+    cleared()
+    with public.dropping(holder, "ip protocol vrrp", "ip protocol vrrp"):
+        expect("FLOATING_IP_CONFLICT", "several hosts")
+    cleared()
+    with public.dropping(holder, f"iifname eth1 ip daddr {public.address}", f"oifname eth1 ip saddr {public.address}"):
+        expect("FLOATING_IP_FAILED", "unreachable")
+    cleared()
+    with hosts.public.hetzner() as cloud:
+        public.address_up(**cloud.variables)
+        public.settled()
+        token, cloud.token = cloud.token, "revoked"
+        expect("FLOATING_IP_FAILED", "HTTP 401")
+        assert who(public.address)
+        cloud.token = token
+        cleared()
 
 
 def test_agent(site):

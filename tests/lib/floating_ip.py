@@ -8,6 +8,7 @@ import shutil
 import unpacked
 from cluster import TOP
 from images import entry, tar, tool
+from testbed.isolation import is_isolated
 
 EXAMPLE = TOP / "examples/floating-ip"
 PROGRAMS = "bash", "ip", "keepalived", "socat", "timeout"
@@ -36,6 +37,12 @@ def add_image(busybox: str) -> str:
     tool("umoci", "raw", "add-layer", "--image", base, "--tag", "keepalived", layer)
     tool("umoci", "config", "--image", image, *(f"--config.{setting}" for setting in SETTINGS))
     return f"oci:{image}"
+
+
+def host_programs_install() -> None:
+    """Adds keepalived to the PATH of tasks without an image, in the test's own mount namespace."""
+    assert is_isolated()
+    tool("mount", "--bind", unpacked.root("keepalived") / "usr/sbin", "/usr/local/sbin")
 
 
 def compose_file(image: str) -> str:

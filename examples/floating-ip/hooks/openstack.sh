@@ -1,8 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
-# openstack.sh FLOATING_IP HOST_ADDRESS INTERFACE: associates an OpenStack floating IP with this host's port, unless it
-# is already associated. The credential and the token never appear on a command line.
+# openstack.sh [--check] FLOATING_IP HOST_ADDRESS INTERFACE: associates an OpenStack floating IP with this host's port,
+# unless it is already associated. --check only authenticates and finds both. The credential and the token never appear
+# on a command line.
 set -euo pipefail
+check=false
+if [[ $1 == --check ]]; then
+    check=true
+    shift
+fi
 floating_ip=$1 host_address=$2 interface=$3
 
 fail() {
@@ -15,9 +21,10 @@ request() { curl --silent --show-error --fail --max-time 10 --header 'Content-Ty
 # network PATH [CURL_OPTION...]: sends a request to the Networking API.
 network() { request --header @<(echo "X-Auth-Token: $token") "${@:2}" "$endpoint/v2.0/$1"; }
 
+hash curl jq || fail "install curl and jq on this host"
 identity=${OS_AUTH_URL%/}
 response=$(
-    jq -n --rawfile secret /run/secrets/openstack '{auth: {identity: {
+    jq -n --rawfile secret "${FLOATING_SECRETS:-/run/secrets}/openstack" '{auth: {identity: {
         methods: ["application_credential"],
         application_credential: {id: env.OS_APPLICATION_CREDENTIAL_ID, secret: ($secret | rtrimstr("\n"))}}}}' |
         request --include --data @- "${identity%/v3}/v3/auth/tokens" | tr -d '\r'
@@ -35,6 +42,7 @@ port=$(network "ports?mac_address=$mac" | jq -er '.ports | select(length == 1)[0
     fail "cannot find the port of $interface ($mac) in the credential's project"
 floating=$(network "floatingips?floating_ip_address=$floating_ip" | jq -e '.floatingips[0]') ||
     fail "cannot find the floating IP $floating_ip in the credential's project"
+if $check; then exit 0; fi
 [[ $(jq -r .port_id <<<"$floating") != "$port" ]] || exit 0
 
 body=$(jq -n --arg port "$port" --arg fixed "$host_address" '{floatingip: {port_id: $port, fixed_ip_address: $fixed}}')

@@ -2,6 +2,7 @@
  * The alarms about agents that only the leader can raise. */
 #include <inttypes.h>
 
+#include "base/clock.h"
 #include "scheduler/agents/image_limits.h"
 #include "scheduler/agents/private.h"
 
@@ -35,5 +36,6 @@ void agents_alarms(struct agents *a, struct alarms *ret) {
     image_limits_alarms(a, ret);
     agents_identity_alarms(a, census, ret);
     agents_networks_alarms(a, census, ret);
+    floating_ips_alarms(&census->floating_ips, a->lead->state, clock_mono_ms(), ret);
     agents_condition_alarms(a, census, ret);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/clock.h"
 #include "base/hash.h"
 #include "scheduler/agents/agent_condition.h"
 #include "scheduler/agents/private.h"
@@ -39,6 +40,7 @@ static void alarms_count(const struct agents *a, const struct agent *agent, cons
 static void count(struct agents *a, const struct agent *agent, struct agents_census *c) {
     const struct agent_link *l = agents_link_of(a, agent->number);
     if (l && l->condition && l->condition->n) alarms_count(a, agent, l->condition, c);
+    if (l && l->condition) floating_ips_count(&c->floating_ips, agent->number, l->condition);
     c->behind_the_ca += l && agents_certificate_behind(a, l);
     c->shut_down += agent->shutdown_wall_ms && !agent_given_up(agent);
     if (l && agents_cannot_encrypt(l) && c->cannot_encrypt++ == 0) c->first_cannot_encrypt = agent->number;
@@ -59,6 +61,7 @@ static void count_on(struct agents *a) {
     for (unsigned n = 0; n <= AGENTS_PIECE; n++) {
         const struct agent *agent = state_agent_next(a->lead->state, a->counted_last);
         if (!agent) {
+            floating_ips_finish(&a->counting.floating_ips, &a->census.floating_ips, clock_mono_ms());
             a->census = a->counting;
             agents_census_restart(a);
             return;
@@ -80,7 +83,8 @@ void agents_census_restart(struct agents *a) {
 }
 
 void agents_census_tick(struct agents *a, uint64_t now_ms) {
-    if (a->counted_last == 0 && (now_ms < a->counting_ms + AGENTS_PING_MS || is_small(a))) return;
+    bool has_timers = a->census.floating_ips.count > 0;
+    if (a->counted_last == 0 && (now_ms < a->counting_ms + AGENTS_PING_MS || (!has_timers && is_small(a)))) return;
     if (a->counted_last == 0) a->counting_ms = now_ms;
     count_on(a);
 }

@@ -6,6 +6,7 @@
 
 #include "base/alarms.h"
 #include "base/clock.h"
+#include "base/ipv4.h"
 #include "scheduler/api/alarms.h"
 #include "scheduler/api/points/point_alarms.h"
 #include "scheduler/api/volumes/volume_advice.h"
@@ -164,11 +165,36 @@ static void notes_collect(const struct call *call, Conclave__Admin__Status *ret)
     backup_note(call, ret);
 }
 
+static int floating_ips_describe(const struct call *call, Conclave__Admin__Status *ret) {
+    const struct floating_ips *ips = &agents_census(call->parts->agents)->floating_ips;
+    ret->floating_ips = arena_alloc(call->arena, (ips->count + 1) * sizeof *ret->floating_ips);
+    for (const struct floating_ip *ip = ips->items; ip < ips->items + ips->count; ip++) {
+        struct {
+            Conclave__Admin__FloatingIp message;
+            char address[IPV4_TEXT_BYTES], *holders[FLOATING_HOLDERS_MAX];
+        } *row = arena_alloc(call->arena, sizeof *row);
+        if (!row || !ret->floating_ips) return ERR_LIMIT;
+        conclave__admin__floating_ip__init(&row->message);
+        (void)snprintf(row->address, sizeof row->address, IPV4_FORMAT, IPV4_PARTS(ip->address));
+        row->message.address = row->address;
+        row->message.holders = row->holders;
+        for (uint32_t i = 0; i < ip->holder_count; i++) {
+            const struct agent *agent = state_agent(call->lead->state, ip->holders[i]);
+            if (agent) row->holders[row->message.n_holders++] = (char *)agent->hostname;
+        }
+        if (ip->problem_agent) row->message.problem = arena_strndup(call->arena, ip->problem, strlen(ip->problem));
+        ret->floating_ips[ret->n_floating_ips++] = &row->message;
+    }
+    return 0;
+}
+
 int api_alarms(const struct call *call, Conclave__Admin__Status *ret) {
     struct arena *arena = call->arena;
     struct alarms alarms = {0};
-    if (!call->caller || caller_may(call->caller, RIGHT_VIEW))
+    if (!call->caller || caller_may(call->caller, RIGHT_VIEW)) {
         api_alarms_collect(call, &alarms); /* they name anybody's work */
+        if (call->lead->current && floating_ips_describe(call, ret)) return ERR_LIMIT;
+    }
     notes_collect(call, ret);
     ret->alarms = arena_alloc(arena, (alarms.n + 1) * sizeof(Conclave__Admin__Alarm *));
     ret->warnings = arena_alloc(arena, (alarms.n + 1) * sizeof(Conclave__Admin__Alarm *));
