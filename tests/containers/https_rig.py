@@ -6,15 +6,17 @@ These hosts share one kernel and have no DRBD, so the proxy runs only with no-fa
 import contextlib
 import json
 import os
+import pathlib
 import re
 import shutil
 
 from apart import enter
 from cluster import TOP
-from images import tool
+from images import entry, tool
 from pebble import Pebble
 from rig import WHERE
 from stack_hosts import OUTSIDE, StackHosts
+from testbed.busybox import busybox_image
 from traefik_program import program
 from typist import replaced
 
@@ -34,6 +36,15 @@ def secured_hosts(name: str, agents: int):
     with StackHosts(masters=3, agents=agents, agent_flags=("--host-paths", str(WHERE)), tls=True) as made:
         yield made
         print(made.cli("logs", "proxy-traefik", status=None).stdout)
+
+
+def proxy_flags() -> str:
+    """The flags of conclave proxy up for Pebble and for a local image with Traefik, the C library and its loader."""
+    files = {path[1:]: pathlib.Path(path) for path in re.findall(r"(/\S+) \(0x", tool("ldd", "/bin/sh"))}
+    files["bin/traefik"] = MOUNTED / "traefik"
+    (WHERE / "traefik").mkdir()
+    image = busybox_image(WHERE / "traefik", *(entry(name, path.read_bytes()) for name, path in files.items()))
+    return f"--image {image} --acme-server {PEBBLE.directory} --acme-ca {PEBBLE.certificate}"
 
 
 def proxy_file(image: str) -> str:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Types docs/FLOATING-IP.md, with the real keepalived and a mock of OpenStack. failover.py has the long form."""
+"""Deploys the example's image as docs/reference/PROXY.md says, with the real keepalived and a mock of OpenStack."""
 
 import subprocess
 
@@ -27,7 +27,7 @@ def site():
 
 @pytest.fixture(scope="module")
 def user(site):
-    made = typist("FLOATING-IP.md", "home", site.hosts.cluster)
+    made = typist("reference/PROXY.md", "home", site.hosts.cluster)
     made.write("examples/floating-ip/compose.yaml", site.file.read_text())
     made.write("examples/floating-ip/openstack.yaml", (EXAMPLE / "openstack.yaml").read_text())
     made.stands_for = {f"10.0.0.{number}": agent.host for number, agent in enumerate(site.hosts.agents, 1)}
@@ -39,6 +39,8 @@ def test_one_host_holds_the_address_without_a_proxy_until_keepalived_is_killed(s
     user.type("conclave up")
     wait_until("one host has the address", PATIENCE, lambda: len(site.holders()) == 1, 0.1)
     user.type("conclave logs")
+    reported = site.hosts.cluster.status
+    wait_until("a report", PATIENCE, lambda: any(ip.get("holders") for ip in reported().get("floating_ips", [])), 0.2)
     user.run("conclave compose -p floating-ip kill")
     wait_until("the address expires", PATIENCE, lambda: not site.holders(), 0.1)
     user.type("conclave down")
@@ -77,6 +79,7 @@ def test_the_address_and_the_cloud_follow_the_site_through_a_power_cut(site, use
         ({"FLOATING_PEERS": "host1"}, "invalid address 'host1' in FLOATING_PEERS"),
         ({"FLOATING_INTERFACE": "missing0"}, "interface 'missing0' not found"),
         ({"FLOATING_ROUTER_ID": "256"}, "expected 1 to 255"),
+        ({"FLOATING_MODE": "hook"}, "requires FLOATING_HOOK"),
         ({"FLOATING_HOOK": "/missing"}, "not an executable file"),
     ],
 )

@@ -1,17 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/HTTPS.md and docs/DEPLOY-FROM-CI.md are typed as they stand, with examples/proxy and the real Traefik."""
+"""docs/HTTPS.md and docs/DEPLOY-FROM-CI.md are typed as they stand, with the real Traefik."""
 
 import json
 import pathlib
 import re
 import signal
+import time
 
 import pytest
 from apart import needs_root
 from buildah_store import builder_set_up
 from cluster import TOP, request, wait_until
 from example_files import without_failover
-from https_rig import PEBBLE, proxy_file, secured_hosts
+from https_rig import PEBBLE, proxy_file, proxy_flags, secured_hosts
 from pushed_images import base_layer
 from rig import PATIENCE, WHERE
 from stack_hosts import OUTSIDE
@@ -48,10 +49,10 @@ def user(hosts):
     for variable in "CONCLAVE_MASTERS", "CONCLAVE_CA", "CONCLAVE_TOKEN":
         del made.variables[variable]
     made.run(f"conclave login {cluster.masters[0].host} --ca {cluster.ca}", stdin=cluster.admin)
-    made.type("examples/proxy", "DRBD", status=1)
-    assert json.loads(made.run("conclave ps -o json")).get("services", []) == []
-    made.type("up -p shop", f"^  at https://{SHOP}/$")
-    made.type("no-failover.yaml", "1 of 1")
+    made.stands_for = {"proxy up": f"proxy up {proxy_flags()}"}
+    made.type("proxy up", "will not survive.*DRBD", "created user proxy", "1 of 1")
+    made.run("conclave up examples/proxy/compose.yaml", "DRBD", status=1)
+    made.type("-p shop up", f"at https://{SHOP}/$")
     return made
 
 
@@ -63,6 +64,14 @@ def test_a_site_gets_its_certificate_and_answers_on_every_machine(hosts, user):
     user.run("conclave stack show shop", f"^web is at https://{SHOP}/$")
     assert hosts.view("shop-web")["services"][0]["urls"] == [f"https://{SHOP}/"]
     assert json.loads(user.run("conclave up -p shop --plan -o json 2>/dev/null"))["urls"] == [f"https://{SHOP}/"]
+
+
+def test_the_status_has_the_response_and_the_certificate_of_each_site(hosts, user):
+    PEBBLE.visit(hosts.agents[0].host, SHOP, "/large")
+    user.type("proxy status", "without failover", f"^https://{SHOP}/ +404 +untrusted, expires 2.* shop-web$")
+    (site,) = json.loads(user.run("conclave proxy status --json"))["sites"]
+    assert site.pop("expires_wall_ms") > time.time() * 1000
+    assert site == {"url": f"https://{SHOP}/", "service": "shop-web", "status": 404, "certificate": "untrusted"}
 
 
 def test_the_proxy_gets_the_ca_of_the_login_without_its_token(hosts, user):
@@ -89,6 +98,7 @@ def test_a_restart_orders_what_is_missing_and_nothing_else(hosts, user):
     serial, _ = PEBBLE.visit(host, SHOP, "/large")
     user.until("conclave up -p late late/compose.yaml", "1 of 1")
     user.until("conclave logs proxy-traefik", f"Unable to obtain ACME certificate.*{LATE}")
+    user.run("conclave proxy status", f"{LATE}.*wrong-name", status=2)
     PEBBLE.names_point(dict.fromkeys((SHOP, LATE, BLOG), host))
     user.type("restart proxy-traefik", "1 of 1")
     assert "late-web.1" in PEBBLE.visit(host, LATE, "/cgi-bin/who")[1]
@@ -100,7 +110,8 @@ def test_a_restart_orders_what_is_missing_and_nothing_else(hosts, user):
 def test_the_plan_says_when_an_update_takes_a_service_down(user):
     proxy = without_failover((user.home / "examples/proxy/compose.yaml").read_text())
     files = "-f examples/proxy/compose.yaml -f examples/proxy/no-failover.yaml"
-    assert "will be down" not in user.run(f"conclave up --plan {files}", "unchanged")
+    assert "will be down" not in user.run("conclave proxy up", "proxy-traefik: unchanged")
+    user.run(f"conclave up --plan {files}", "proxy-traefik: update")
     user.write("examples/proxy/changed.yaml", proxy.replace("INFO", "DEBUG"))
     user.run("conclave up --plan --take-over examples/proxy/changed.yaml", "traefik will be down.*order: start-first")
     site = (user.home / "compose.yaml").read_text()
@@ -118,11 +129,12 @@ def test_a_pipeline_releases_with_a_confined_token(hosts, user):
     ci.type("user add")
     ci.type("secret set")
     ci.run("export CONCLAVE_TOKEN=$(cat token)")
-    ci.type("--plan", "blog-web: create")
-    ci.type("--role blog", "2 of 2 copies are up", f"at https://{BLOG}/")
+    ci.type("--dry-run", "blog-web: create")
+    ci.type("--build", f"at https://{BLOG}/")
+    ci.run("conclave ps blog-web", "^blog-web +2/2 ")
     assert PEBBLE.visit(host, BLOG, "/")[1] == "one"
     ci.write("Dockerfile", DOCKERFILE + 'CMD ["false"]\n')
-    ci.run("conclave up -p blog --role blog", "roll", status=1)
+    ci.run("conclave compose -p blog --role blog up --build --wait", "roll", status=1)
     assert PEBBLE.visit(host, BLOG, "/")[1] == "one"
     ci.write("compose.yaml", ci.block("build: .").replace(BLOG, SHOP))
     ci.run("conclave up -p blog --role blog --plan", SHOP, status=1)

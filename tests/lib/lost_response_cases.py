@@ -167,6 +167,13 @@ STORIES = {
         Step("conclave backup test shop", after="lacks backup-test conclave volume ls", says="passed"),
         Step("conclave backup disable --yes", says="nothing was deleted"),
     ],
+    "proxy": [
+        Step(
+            "conclave proxy up -d --image oci:$IMAGE:base",
+            after="has proxy-traefik conclave secret ls; conclave down -p proxy",
+            says="created user proxy",
+        ),
+    ],
     "backup-restore": [
         Step(
             "conclave backup restore --missing --yes",

@@ -204,9 +204,8 @@ class Probes:
         if cluster.status()["level"] >= 4:
             self.level_4_add()
         if cluster.status()["level"] >= 5:
-            self.commands_add("volume ls --unknown", "volume rm --unknown nothing")
+            self.commands_add("volume ls --unknown", "volume rm --unknown nothing;agent accept-mount nothing /none")
             self.routes_add("unknown-replicas", "", "DELETE unknown-replicas/none {}")
-            self.commands_add("agent accept-mount nothing /none")
             self.routes_add("", "/mounts/accept", "POST mounts/accept {}")
             self.restore_points_add()
             self.backups_add()
@@ -246,7 +245,7 @@ class Probes:
         lines = self.command("proxy up --address nonsense")
         lines |= self.command("proxy up -d --no-failover --image oci:/nonexistent:traefik", "-o", "json")
         lines |= self.command("proxy status", "-o", "json")
-        self.cluster.must("compose", "-p", "proxy", "down", "--volumes")
+        self.cluster.must("compose", "-p", "proxy", "down", "--volumes", "--yes")
         return lines
 
     def incidents_add(self) -> None:

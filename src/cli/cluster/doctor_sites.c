@@ -4,9 +4,6 @@
 
 #include "cli/cluster/doctor.h"
 
-#define BAD_GATEWAY     502
-#define GATEWAY_TIMEOUT 504
-
 /* An unknown issuer is only a note, because the site's clients may trust a private CA. */
 static void certificate_check(const struct surveyed_site *site, struct findings *f) {
     enum site_certificate certificate = site->response.certificate;
@@ -32,7 +29,7 @@ static void status_check(const struct surveyed_site *site, struct findings *f) {
     if (status == 0)
         findings_add(f, VERDICT_NOTE, next, "%.200s did not respond through the proxy at %.100s: %s", site->url,
                      site->proxy_address, site->response.error);
-    else if (status >= BAD_GATEWAY && status <= GATEWAY_TIMEOUT)
+    else if (site_has_gateway_error(&site->response))
         findings_add(f, VERDICT_PROBLEM, service->port_problem ? service->port_problem : next,
                      "%.200s of %.100s returns gateway error %d", site->url, service->name, status);
 }

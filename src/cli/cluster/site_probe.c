@@ -27,7 +27,6 @@ static time_t certificate_date(CURL *easy, const char *field) {
 
 /* Repeats the request with fewer checks, to classify the certificate and to get the status anyway. */
 static CURLcode retry_unverified(CURL *easy, enum site_certificate *ret) {
-    curl_easy_setopt(easy, CURLOPT_CERTINFO, 1L);
     curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 0L);
     CURLcode code = curl_easy_perform(easy);
     if (code == CURLE_PEER_FAILED_VERIFICATION) {
@@ -54,6 +53,7 @@ struct site_response site_probe(const char *url, const char *proxy) {
     curl_easy_setopt(easy, CURLOPT_CONNECT_TO, connect_to);
     curl_easy_setopt(easy, CURLOPT_PROXY, "");
     curl_easy_setopt(easy, CURLOPT_NOBODY, 1L);
+    curl_easy_setopt(easy, CURLOPT_CERTINFO, 1L);
     curl_easy_setopt(easy, CURLOPT_USERAGENT, "conclave-doctor");
     curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
     curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, RESPONSE_MS);
@@ -61,6 +61,8 @@ struct site_response site_probe(const char *url, const char *proxy) {
     CURLcode code = curl_easy_perform(easy);
     if (code == CURLE_PEER_FAILED_VERIFICATION) code = retry_unverified(easy, &response.certificate);
     curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
+    time_t expires = certificate_date(easy, "Expire date:");
+    if (expires > 0) response.expires_wall_ms = (uint64_t)expires * 1000;
     response.status = (int)status;
     response.error = curl_easy_strerror(code);
     curl_easy_cleanup(easy);

@@ -174,12 +174,27 @@ static bool right_missing(const struct options *o, struct err *err) {
     return api_read(o, API(list_members, NULL), ANSWER_MS, NULL, err) == ERR_FORBIDDEN;
 }
 
-int survey_take(const struct options *o, size_t agents_max, struct survey *ret, struct err *err) {
+static int survey_begin(const struct options *o, struct survey *ret, struct err *err) {
     memset(ret, 0, sizeof *ret);
     arena_init(&ret->arena, CLIENT_ANSWER_MAX);
     ret->status = status_gather(o, ANSWER_MS, &ret->arena, err);
     if (!ret->status) return err->code ? err->code : ERR_NO_QUORUM;
     if (*connection_get()->token && right_missing(o, err)) return ERR_FORBIDDEN;
+    return 0;
+}
+
+int survey_sites(const struct options *o, struct survey *ret, struct err *err) {
+    int rc = survey_begin(o, ret, err);
+    if (rc) return rc;
+    if (!ret->status->leader || !ret->status->leader->http)
+        return err_set(err, ERR_NO_QUORUM, "the cluster has no leader; see conclave status");
+    sites_ask(ret);
+    return 0;
+}
+
+int survey_take(const struct options *o, size_t agents_max, struct survey *ret, struct err *err) {
+    int rc = survey_begin(o, ret, err);
+    if (rc) return rc;
     masters_ask(ret);
     agents_ask(ret, agents_max < SURVEY_AGENTS_MAX ? agents_max : SURVEY_AGENTS_MAX);
     work_ask(ret);

@@ -49,6 +49,8 @@ struct survey {
 /* Asks at most `agents_max` of the connected agents. With SURVEY_AGENTS_MAX, it also requests the sites.
  * Fails only if no master answers. Call survey_done either way. */
 int survey_take(const struct options *o, size_t agents_max, struct survey *ret, struct err *err);
+/* Fills in only the status and the sites. Call survey_done afterwards, even if it fails. */
+int survey_sites(const struct options *o, struct survey *ret, struct err *err);
 void survey_done(struct survey *s);
 
 #endif

@@ -399,7 +399,7 @@ int up_plan(struct up *u) {
                      "--remove-orphans applies only to stacks; to remove a service, run conclave down SERVICE");
     if (rc) return rc;
     services_sort(u);
-    project_notes_print(p, u->plan_only);
+    if (!u->is_builtin) project_notes_print(p, u->plan_only);
     if (deployment_begin(&u->deployment, u->plan_only)) return c->err.code;
     if (u->no_start && !u->plan_only && !u->deployment.ticket)
         return err_set(&c->err, ERR_EXISTS,
@@ -411,7 +411,7 @@ int up_plan(struct up *u) {
         return err_wrap(&c->err, "nothing was changed");
     if (p->is_stack && !u->ignore_orphans) rc = orphans_plan(p, u->changes, u->count, u->remove_orphans, &u->orphans);
     if (rc == 0) rc = images_require(u);
-    if (rc) return rc;
+    if (rc || u->is_builtin) return rc;
     return protection_plan_make(p, (struct planned_services){u->changes, u->keeps_version, u->count}, u->no_snapshot,
                                 &u->protection);
 }

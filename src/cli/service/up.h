@@ -22,6 +22,7 @@ struct up {
     struct stack_texts names; /* of the services on the command line */
     bool take_route, plan_only, remove_orphans, ignore_orphans, no_deps, no_start, no_snapshot;
     bool no_recreate; /* an existing service keeps its specification */
+    bool is_builtin;  /* the files are not the user's: their notes are omitted, and x-backup settings stay */
 
     /* Set by up_plan, with dependencies first. */
     size_t count;

@@ -15,6 +15,7 @@ EXCLUDED = {
         members add, members replace, agent forget, agent gone, agent revoke""",
     "It is a remedy for a fault, so recovery.py runs it.": "join, members remove",
     "It is another front end for the requests of the batch commands.": "sbatch, srun, scancel, scontrol",
+    "It is another front end for the requests of user add, secret set and up.": "proxy up",
     "It needs a replicated volume, so only the DRBD profile runs it.": "volume verify, volume repair",
 }
 

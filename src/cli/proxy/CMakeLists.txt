@@ -1,0 +1,6 @@
+conclave_directory(conclave_cli_proxy LIBS conclave_cli_cluster conclave_cli_access)
+set(examples "${PROJECT_SOURCE_DIR}/examples")
+file(GLOB embedded "${examples}/proxy/*.yaml" "${examples}/floating-ip/*.yaml" "${examples}/floating-ip/*.sh"
+  "${examples}/floating-ip/hooks/*.sh")
+set_source_files_properties(examples.c PROPERTIES COMPILE_DEFINITIONS "EXAMPLES_DIR=\"${examples}\""
+  OBJECT_DEPENDS "${embedded}")

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The directory cli/proxy implements conclave proxy. It deploys examples/proxy and examples/floating-ip, which are
+ * embedded in the program, as ordinary stacks. */
+#ifndef CONCLAVE_CLI_PROXY_PROXY_H
+#define CONCLAVE_CLI_PROXY_PROXY_H
+
+#include "cli/service/up.h"
+
+#define PROXY_SERVICE   "proxy-traefik"
+#define ADDRESS_SERVICE "floating-ip-keepalived"
+
+struct example { /* one stack that is being deployed */
+    struct service_client client;
+    struct project project;
+    struct up up;
+    const char *directory;            /* of the extracted examples */
+    ServiceView *before;              /* its deployed service, or NULL */
+    Conclave__Services__Spec *stored; /* the wanted version of that service, or NULL */
+};
+
+/* ---- examples.c ---- */
+
+int examples_extract(const char *directory, struct err *err);
+/* Looks up the deployed service. Call example_end afterwards, even if this fails. */
+int example_begin(struct example *e, const struct options *o, const char *stack, const char *service);
+const char *example_path(struct example *e, const char *name);
+void example_file_add(struct example *e, const char *name);
+/* Sets an environment variable to the absolute path of a user's file. */
+int example_path_export(struct example *e, const char *variable, const char *path);
+/* Returns "" if the variable is not set, or if `spec` is NULL. */
+const char *example_variable(const Conclave__Services__Spec *spec, const char *name);
+/* Reads the added files. The caller may edit the service before it is deployed. */
+int example_read(struct example *e, struct compose_service **ret);
+int example_deploy(struct example *e);
+/* Prints any error, and returns the exit status. */
+int example_end(struct example *e, int rc);
+
+/* ---- traefik.c ---- */
+
+struct traefik_settings {
+    const char *image, *acme_server, *acme_ca;
+    bool no_failover;
+};
+
+/* Reads the stack, and creates the proxy's user and secret. */
+int traefik_prepare(struct example *e, const struct traefik_settings *settings);
+/* Restarts the proxy if a site has no certificate. A new proxy may have requested it before the address arrived, and
+ * Traefik does not retry. */
+int traefik_certificates_retry(struct example *e);
+
+/* ---- address.c ---- */
+
+struct address_settings {
+    const char *address, *peers, *interface, *cloud, *hook;
+};
+
+int address_settings_check(const struct address_settings *settings, struct err *err);
+/* Reads the stack, unless there is nothing to deploy. It changes nothing in the cluster. */
+int address_prepare(struct example *e, const struct address_settings *settings, bool *ret_deploys);
+/* Waits until exactly one host holds the prepared address. */
+int address_await(struct example *e);
+
+#endif

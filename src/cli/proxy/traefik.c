@@ -1,0 +1,208 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Prepares examples/proxy. A deployed proxy keeps its specification, which its user may have edited, and receives only
+ * the given settings, the current CA and failover. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "cli/access/user.h"
+#include "cli/client/connection.h"
+#include "cli/cluster/survey.h"
+#include "cli/proxy/proxy.h"
+#include "cli/service/secret_client.h"
+#include "net/address.h"
+#include "services/spec/spec_failover.h"
+
+#define PROXY_USER        "proxy"
+#define TOKEN_SECRET      "proxy-token"
+#define ENDPOINT_VARIABLE "TRAEFIK_PROVIDERS_HTTP_ENDPOINT"
+#define ACME_CA_TARGET    "/acme-ca.pem"
+
+typedef Conclave__Services__Spec Spec;
+
+/* Returns a copy of an array of pointers, with room for one more. */
+static void *pointers_grow(struct arena *arena, const void *items, size_t count) {
+    void *grown = arena_alloc(arena, (count + 1) * sizeof(void *));
+    CHECK(grown);
+    return count ? memcpy(grown, items, count * sizeof(void *)) : grown;
+}
+
+static void variable_set(struct arena *arena, Spec *spec, const char *name, const char *value) {
+    Conclave__Services__Pair *pair = arena_alloc(arena, sizeof *pair);
+    CHECK(pair);
+    conclave__services__pair__init(pair);
+    pair->key = (char *)name;
+    pair->value = arena_strndup(arena, value, strlen(value));
+    CHECK(pair->value);
+    size_t i = 0;
+    while (i < spec->n_environment && strcmp(spec->environment[i]->key, name) != 0)
+        i++;
+    spec->environment = pointers_grow(arena, spec->environment, spec->n_environment);
+    spec->environment[i] = pair;
+    if (i == spec->n_environment) spec->n_environment++;
+}
+
+static Conclave__Services__SecretUse *acme_ca_of(const Spec *spec) {
+    for (size_t i = 0; i < spec->n_configs; i++)
+        if (spec->configs[i]->target && !strcmp(spec->configs[i]->target, ACME_CA_TARGET)) return spec->configs[i];
+    return NULL;
+}
+
+static void settings_apply(struct arena *arena, const struct traefik_settings *settings, const Spec *example,
+                           Spec *spec) {
+    if (settings->image) spec->image = (char *)settings->image;
+    if (settings->acme_server)
+        variable_set(arena, spec, "TRAEFIK_CERTIFICATESRESOLVERS_LE_ACME_CASERVER", settings->acme_server);
+    if (!settings->acme_ca) return;
+    variable_set(arena, spec, "LEGO_CA_CERTIFICATES", ACME_CA_TARGET);
+    if (acme_ca_of(spec)) return;
+    spec->configs = pointers_grow(arena, spec->configs, spec->n_configs);
+    spec->configs[spec->n_configs++] = acme_ca_of(example);
+}
+
+/* The example assumes the default port of the API. */
+static int endpoint_set(struct service_client *c, Spec *spec) {
+    const Conclave__Admin__Status *status = NULL;
+    struct address leader;
+    char url[100];
+    if (api_read(&c->o, API(get_status, &status), 15000, &c->arena, &c->err)) return c->err.code;
+    if (!status->leader || !status->leader->http || address_parse(status->leader->http, 0, 0, &leader, NULL)) return 0;
+    const char *example = example_variable(spec, ENDPOINT_VARIABLE), *port = strrchr(example, ':');
+    CHECK(port);
+    (void)snprintf(url, sizeof url, "%.*s:%u%s", (int)(port - example), example, leader.port,
+                   port + strcspn(port, "/"));
+    variable_set(&c->arena, spec, ENDPOINT_VARIABLE, url);
+    return 0;
+}
+
+/* Omits the secrets, which may not exist yet. */
+static int dry_run(struct example *e, struct compose_service put, const Spec *spec) {
+    struct service_client *c = &e->client;
+    Spec trial = *spec;
+    trial.n_secrets = trial.n_configs = 0;
+    put.spec = &trial;
+    const struct service_change change = {CHANGE_PUT, e->before, &put, c->stack, .dry_run = true, .checked = true};
+    uint64_t version;
+    return service_send(c, &change, &version);
+}
+
+/* Failover is impossible if the masters reject the service with it, but accept the service without it. */
+static int failover_enable(struct example *e, const Spec *example, const struct compose_service *service) {
+    Spec wanted = *service->spec;
+    wanted.failover = example->failover;
+    wanted.replicated = example->replicated;
+    wanted.n_replicated = example->n_replicated;
+    int rc = dry_run(e, *service, &wanted);
+    if (rc == 0) *service->spec = wanted;
+    if (rc != ERR_EXISTS && rc != ERR_INVALID) return rc;
+    const struct err obstacle = e->client.err;
+    e->client.err = (struct err){0};
+    rc = dry_run(e, *service, service->spec);
+    if (rc) return rc;
+    service_warn("the proxy will not survive the loss of its machine: %s, then run conclave proxy up again",
+                 obstacle.text);
+    return 0;
+}
+
+static int token_create(struct service_client *c, const Conclave__Admin__Principals *users) {
+    Conclave__Secrets__Secrets *found = NULL;
+    Conclave__Secrets__Changed *changed = NULL;
+    char token[CREDENTIAL_SECRET_BYTES];
+    int rc = secrets_get(c, "*", TOKEN_SECRET, &found);
+    if (rc == 0 && found->n_secrets) return 0;
+    if (rc && rc != ERR_NOT_FOUND) return rc;
+    if (!users->n_principals)
+        return err_set(&c->err, ERR_EXISTS,
+                       "the proxy requires a user, and the first user disables anonymous access; add an administrator "
+                       "first with conclave user add NAME admin");
+    for (size_t i = 0; i < users->n_principals; i++)
+        if (!strcmp(users->principals[i]->name, PROXY_USER))
+            return err_set(&c->err, ERR_EXISTS,
+                           "user " PROXY_USER " already exists, but its token is not stored; to replace the token, run "
+                           "conclave user token " PROXY_USER " | conclave secret set " TOKEN_SECRET);
+    if (user_create(&c->o, PROXY_USER, "framework", "view", token, &c->err)) return c->err.code;
+    Conclave__Secrets__Put put = CONCLAVE__SECRETS__PUT__INIT;
+    put.text = token;
+    rc = secret_send(c, "*", TOKEN_SECRET, &put, false, &changed);
+    if (rc == 0) service_say(c, "created user " PROXY_USER " and secret " TOKEN_SECRET);
+    return rc;
+}
+
+/* Without the user's directory, a deployment would take these files for deleted. */
+static bool has_shipped_directory(const Spec *spec) {
+    for (size_t i = 0; i < spec->n_configs; i++)
+        if (spec->configs[i]->seed) return true;
+    return false;
+}
+
+static bool mounts_volumes_of(const Spec *spec, const Spec *example) {
+    for (size_t i = 0; i < spec->n_volumes; i++)
+        if (!strcmp(spec->volumes[i], example->volumes[0])) return true;
+    return false;
+}
+
+static int adopt(struct example *e, const struct traefik_settings *settings, struct compose_service *service) {
+    struct service_client *c = &e->client;
+    const Spec example = *service->spec;
+    if (settings->no_failover && spec_has_failover(e->stored))
+        return err_set(&c->err, ERR_EXISTS,
+                       "the proxy already has failover; to turn it off, deploy examples/proxy with no-failover.yaml");
+    e->up.no_recreate = has_shipped_directory(e->stored);
+    if (e->up.no_recreate && (settings->image || settings->acme_server || settings->acme_ca))
+        return err_set(&c->err, ERR_EXISTS,
+                       "the proxy mounts a directory from its Compose project; change it with conclave up instead");
+    *service->spec = *e->stored;
+    service->has_count = service->restart_implied = false;
+    settings_apply(&c->arena, settings, &example, service->spec);
+    if (settings->no_failover || spec_has_failover(e->stored)) return 0;
+    bool has_own_storage =
+        e->up.no_recreate || e->stored->n_replicated || e->stored->n_storage || !mounts_volumes_of(e->stored, &example);
+    if (!has_own_storage && e->before->services[0]->count <= 1) return failover_enable(e, &example, service);
+    service_note(c, "the proxy has custom volumes or several copies, so x-failover was not added");
+    return 0;
+}
+
+int traefik_certificates_retry(struct example *e) {
+    static struct survey survey;
+    struct service_client *c = &e->client;
+    struct awaited awaited = {.name = PROXY_SERVICE};
+    ServiceView *view = NULL;
+    bool missing = false;
+    int rc = survey_sites(&c->o, &survey, &c->err);
+    for (size_t i = 0; i < survey.site_count; i++)
+        missing |= survey.sites[i].response.certificate == SITE_CERT_WRONG_NAME;
+    survey_done(&survey);
+    if (rc == 0 && missing) rc = service_look(c, PROXY_SERVICE, &c->arena, &view);
+    if (rc || !view) return rc;
+    service_say(c, "restarting the proxy to request the missing certificates");
+    c->deployment = NULL;
+    c->ticket = 0;
+    rc = service_send(c, &(struct service_change){CHANGE_RESTART, view, .keep_build = true}, &awaited.version);
+    return rc ? rc : service_wait(c, &e->up.waiting, &awaited, 1);
+}
+
+int traefik_prepare(struct example *e, const struct traefik_settings *settings) {
+    struct service_client *c = &e->client;
+    struct compose_service *service = NULL;
+    const Conclave__Admin__Principals *users = NULL;
+    if (service_get(c, API(list_users, &users))) return c->err.code; /* Only administrators get further. */
+    if (!getenv("CONCLAVE_CA_PEM") && !connection_ca_pem())
+        return err_set(&c->err, ERR_EXISTS,
+                       "the proxy requires a cluster with TLS; create one with conclave init, or pass its CA "
+                       "certificate with --ca");
+    example_file_add(e, "compose.yaml");
+    if (settings->acme_ca) {
+        if (example_path_export(e, "ACME_CA_FILE", settings->acme_ca)) return c->err.code;
+        example_file_add(e, "acme-ca.yaml");
+    }
+    int rc = example_read(e, &service);
+    if (rc) return rc;
+    if (e->stored) return adopt(e, settings, service);
+    const Spec example = *service->spec;
+    service->spec->failover = NULL;
+    service->spec->n_replicated = 0;
+    settings_apply(&c->arena, settings, &example, service->spec);
+    rc = endpoint_set(c, service->spec);
+    if (rc == 0 && !settings->no_failover) rc = failover_enable(e, &example, service);
+    return rc ? rc : token_create(c, users);
+}

@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * conclave proxy up. Both stacks are read before either is deployed, so that an invalid flag changes nothing. */
+#include <fcntl.h>
+#include <limits.h>
+#include <string.h>
+
+#include "agent/common/tree.h"
+#include "cli/proxy/proxy.h"
+
+struct proxy_up {
+    struct options o;
+    struct waiting waiting;
+    struct traefik_settings traefik;
+    struct address_settings floating;
+    struct example proxy, address;
+};
+
+static void result_print(struct example *proxy) {
+    struct service_client *c = &proxy->client;
+    ServiceView *view = NULL;
+    if (c->o.output == OUTPUT_TABLE && proxy->before) return;
+    if (c->o.output == OUTPUT_TABLE)
+        service_say(c, "add Traefik labels to a service to publish it, then check it with conclave proxy status");
+    else if (service_look(c, PROXY_SERVICE, &c->arena, &view) == 0 && view)
+        print_row(&view->services[0]->base);
+}
+
+/* Returns the exit status. Each stack has its own client, which holds its error. */
+static int stacks_deploy(struct proxy_up *u, const char *directory) {
+    bool has_address = false;
+    u->proxy.directory = u->address.directory = directory;
+    u->proxy.up.waiting = u->address.up.waiting = u->waiting;
+    int address_rc = example_begin(&u->address, &u->o, "floating-ip", ADDRESS_SERVICE);
+    if (address_rc == 0) address_rc = address_prepare(&u->address, &u->floating, &has_address);
+    if (address_rc) return example_end(&u->address, address_rc);
+
+    int rc = example_begin(&u->proxy, &u->o, "proxy", PROXY_SERVICE);
+    if (rc == 0) rc = traefik_prepare(&u->proxy, &u->traefik);
+    /* Traefik requests its certificates as it starts, so the address comes first. */
+    if (rc == 0 && has_address) address_rc = example_deploy(&u->address);
+    if (rc == 0 && address_rc == 0) rc = example_deploy(&u->proxy);
+    if (rc == 0 && address_rc == 0 && has_address && !u->waiting.detach) {
+        address_rc = address_await(&u->address);
+        if (address_rc == 0 && !u->proxy.before) rc = traefik_certificates_retry(&u->proxy);
+    }
+    if (rc == 0 && address_rc == 0) result_print(&u->proxy);
+    int status = example_end(&u->proxy, rc), address_status = example_end(&u->address, address_rc);
+    return status ? status : address_status;
+}
+
+CLI_COMMAND("proxy", "up", proxy_up_main, .help = "deploy the HTTPS proxy, optionally with a floating IP address",
+            .about = "Deploys Traefik with its user and secret, and with failover if two machines have DRBD.\n"
+                     "An existing proxy or address keeps every setting that you do not specify.",
+            .examples = "conclave proxy up\n"
+                        "conclave proxy up --address 203.0.113.10\n");
+int proxy_up_main(int argc, char **argv) {
+    static struct proxy_up u;
+    const struct flag table[] = {
+        OPTION_FLAGS(u.o),
+        WAITING_FLAGS(u.waiting),
+        {"address", FLAG_STRING, &u.floating.address, 1, 0, false, "IP",
+         "floating IPv4 address that follows the proxy"},
+        {"cloud", FLAG_STRING, &u.floating.cloud, 1, 0, false, "CLOUD",
+         "move the address through this API instead of VRRP: hetzner or openstack"},
+        {"hook", FLAG_STRING, &u.floating.hook, 1, 0, false, "FILE",
+         "move the address with this script instead of VRRP"},
+        {"interface", FLAG_STRING, &u.floating.interface, 1, 15, false, "INTERFACE",
+         "network interface for the address (default: the one with a route to it)"},
+        {"peers", FLAG_STRING, &u.floating.peers, 1, 0, false, "LIST",
+         "addresses of the hosts that take part in VRRP, as IP,... (default: all)"},
+        {"image", FLAG_STRING, &u.traefik.image, 1, 0, false, "IMAGE", "Traefik image (default: traefik:v3.7)"},
+        {"acme-server", FLAG_STRING, &u.traefik.acme_server, 1, 0, false, "URL",
+         "directory URL of the certificate authority (default: Let's Encrypt)"},
+        {"acme-ca", FLAG_STRING, &u.traefik.acme_ca, 1, 0, false, "FILE",
+         "CA certificate for verifying the ACME server"},
+        {"no-failover", FLAG_BOOL, &u.traefik.no_failover, .value = "", .help = "do not replicate the certificates"},
+        {0}};
+    char directory[PATH_MAX];
+    struct err err = {0};
+    int rest, code;
+    if (options_parse(table, &u.o, argc, argv, &rest, &code)) return code;
+    if (u.traefik.acme_server && strncmp(u.traefik.acme_server, "https://", strlen("https://")) != 0)
+        (void)err_set(&err, ERR_INVALID, "invalid --acme-server: expected a URL that starts with https://");
+    if (err.code || address_settings_check(&u.floating, &err) || builder_scratch_make(directory, &err))
+        return fail(&err);
+    code = examples_extract(directory, &err) ? fail(&err) : stacks_deploy(&u, directory);
+    (void)tree_remove(AT_FDCWD, directory, NULL);
+    return code;
+}
