@@ -2,11 +2,9 @@
 #include "agent/mount_watch.h"
 
 #include <dirent.h>
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -55,30 +53,30 @@ void mount_watch_adopt(const struct store *store, const struct engine *engine) {
 struct noted {
     unsigned count;
     char point[SHOWN_BYTES]; /* of the first note */
+    const char *text;        /* likewise */
 };
 
-static bool is_locked(int dir_fd, const char *name) {
-    int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) return false;
-    bool locked = flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-    (void)close(fd);
-    return locked;
-}
-
-static void note_count(int dir_fd, const char *name, struct noted *noted) {
-    if (noted->count || text_file_read(dir_fd, name, noted->point, sizeof noted->point)) noted->count++;
+static void note_count(struct noted *noted, const char *point, const char *text) {
+    if (noted->count++) return;
+    noted->text = text;
+    (void)snprintf(noted->point, sizeof noted->point, "%.*s", SHOWN_BYTES - 1, point);
     for (char *at = noted->point; *at; at++)
         if ((unsigned char)*at < ' ' || (unsigned char)*at > '~' || *at == '\'') *at = '?';
 }
 
-/* With private mount propagation, a waiting preparer cannot see by itself that the disk is back. */
-static void missing_note_check(int dir_fd, const char *name, struct noted *noted) {
+static void note_read(int dir_fd, const char *name, struct noted *missing, struct noted *changed) {
     char point[PATH_MAX];
-    if (!is_locked(dir_fd, name) || !text_file_read(dir_fd, name, point, sizeof point)) return;
-    if (mount_table_has(point))
+    if (!text_file_read(dir_fd, name, point, sizeof point)) return;
+    if (strstr(name, MOUNT_NOTE_CHANGED))
+        note_count(changed, point, "had a different file system than before when a running task started");
+    else if (strstr(name, MOUNT_NOTE_BARE))
+        note_count(changed, point, "was not mounted when a running task started");
+    else if (strstr(name, MOUNT_NOTE_REBOUND))
+        note_count(missing, point, "is bound to a disk that is not mounted, so its tasks are waiting");
+    else if (!mount_table_has(point))
+        note_count(missing, point, "is not mounted, so tasks that use it are waiting");
+    else /* With private mount propagation, a waiting preparer cannot see by itself that the disk is back. */
         (void)unlinkat(dir_fd, name, 0);
-    else
-        note_count(dir_fd, name, noted);
 }
 
 static void notes_read(int work_fd, struct noted *missing, struct noted *changed) {
@@ -89,28 +87,26 @@ static void notes_read(int work_fd, struct noted *missing, struct noted *changed
         (void)close(fd);
         return;
     }
-    for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
-        if (strstr(e->d_name, MOUNT_NOTE_CHANGED)) note_count(fd, e->d_name, changed);
-        if (strstr(e->d_name, MOUNT_NOTE_MISSING)) missing_note_check(fd, e->d_name, missing);
-    }
+    for (const struct dirent *e; (e = readdir(dir)) != NULL;)
+        if (*e->d_name != '.' && mount_note_is_locked(work_fd, e->d_name)) note_read(fd, e->d_name, missing, changed);
     (void)closedir(dir);
 }
 
 static bool alarm_update(struct agent_profile *profile, size_t which, const struct noted *noted) {
     static const struct {
-        const char *code, *text, *next;
+        const char *code, *next;
     } texts[] = {
-        [HOST_MOUNT_MISSING] = {"AGENT_MOUNT_MISSING", "is not mounted, so tasks that use it are waiting",
-                                "mount the disk; to start without its data instead"},
-        [HOST_MOUNT_CHANGED] = {"AGENT_MOUNT_CHANGED", "is on a different file system than before",
+        [HOST_MOUNT_MISSING] = {"AGENT_MOUNT_MISSING", "mount the disk; to start without its data instead"},
+        [HOST_MOUNT_CHANGED] = {"AGENT_MOUNT_CHANGED",
                                 "mount the original disk and restart its services; if the change is intended"},
     };
     struct host_alarm now = {0};
     if (noted->count) {
         const char *quote = noted->point[strspn(noted->point, SHELL_SAFE)] ? "'" : "";
         now.code = texts[which].code;
-        (void)snprintf(now.text, sizeof now.text, "%.90s %s%s", noted->point, texts[which].text,
-                       noted->count > 1 ? " (one of several)" : "");
+        char more[32] = "";
+        if (noted->count > 1) (void)snprintf(more, sizeof more, " (and %u more)", noted->count - 1);
+        (void)snprintf(now.text, sizeof now.text, "%.75s%s %s", noted->point, more, noted->text);
         (void)snprintf(now.next, sizeof now.next, "%s, run conclave agent accept-mount %.80s %s%s%s", texts[which].next,
                        profile->hostname, quote, noted->point, quote);
     }

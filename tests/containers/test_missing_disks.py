@@ -7,6 +7,7 @@ import shutil
 
 import pytest
 from apart import enter, needs_root
+from cluster import request
 from fuse_directory import fuse_directory
 from images import tool
 from rig import PATIENCE, WHERE
@@ -81,7 +82,7 @@ def site(running, request, monkeypatch):
     running.home.mkdir()
     monkeypatch.chdir(running.home)
     yield running
-    running.text("down", "-d", "-p", running.name)
+    running.text("down", "-p", running.name)
 
 
 @pytest.mark.parametrize("propagation", ["shared", "private"])
@@ -109,7 +110,7 @@ def test_one_command_starts_it_without_the_paths_below_the_mount_point(site):
     (disk.point / "NOT_MOUNTED").touch()
     site.resume()
     command = site.alarm(MISSING)["next"].partition("run conclave ")[2].split()
-    assert "No task on this agent" in site.text(*command[:-1], "/absent", status=1)
+    assert "No task on this agent" in site.text(*command[:-1], site.home / "typo", status=1)
     assert os.listdir(disk.point) == ["NOT_MOUNTED"]
     site.text(*command)
     site.rows_await(disk.point / "db", 1)
@@ -123,6 +124,7 @@ def test_every_kind_of_task_waits(site):
     site.deploy(f"{disk.point}:/data")
     disk.unmount()
     (disk.point / "empty").mkdir()
+    (disk.point / "empty/.NOT_MOUNTED").touch()
     mount, write = ("-v", f"{disk.point}:/mnt"), "echo row >>/mnt/rows"
     site.text("run", "-d", "--name", "plain", *mount, f"{write}; sleep 600")
     site.text("job", "run", "--name", "job", *mount, write)
@@ -151,6 +153,48 @@ def test_another_file_system_causes_only_a_warning(site, change, tmp_path):
     site.text("status")
     site.text("agent", "accept-mount", "a1", disk.point)
     site.resolved(CHANGED)
+
+
+def test_the_warning_lasts_as_long_as_the_copy_that_started_without_the_disk(site):
+    disk = Disk(site.home / "mnt")
+    site.deploy(f"{disk.point}:/data")
+    assert "No task on this agent" in site.text("agent", "accept-mount", "a1", disk.point / "typo", status=1)
+    disk.unmount()
+    (disk.point / "stray").write_text("data")
+    site.up("-p", site.name)
+    disk.mount()
+    site.text("compose", "run", "--rm", "db", "true")
+    site.agent_restart(lambda: site.resolved(CHANGED))
+    assert "was not mounted" in site.alarm(CHANGED)["text"]
+    site.text("stop", site.db)
+    site.resolved(CHANGED)
+
+
+def test_a_bind_mount_from_a_missing_disk_counts_as_missing(site, tmp_path):
+    (tmp_path / "mnt.disk").mkdir()
+    tool("mount", "-t", "tmpfs", "disk", tmp_path / "mnt.disk")
+    bound = Disk(tmp_path / "mnt")
+    site.deploy(f"{bound.point}/db:/data")
+    tool("umount", "--lazy", bound.point, bound.files)
+    bound.mount()
+    site.resume()
+    assert "is bound to" in site.alarm(MISSING)["text"] and not os.listdir(bound.point)
+    site.text("agent", "accept-mount", "a1", f"{bound.point}/")
+    site.rows_await(bound.point / "db", 1)
+    site.resolved(MISSING)
+
+
+def test_a_pull_repairs_a_layer_without_harming_the_copies_that_use_it(site):
+    site.write({"db": {**ALONE, "sh": ""}})
+    site.up("-p", site.name)
+    [seed] = site.agents[0].dir.glob("cache/images/l*/rootfs/data/seed")
+    seed.unlink()
+    site.text("compose", "pull")
+    assert seed.exists()
+    agent = f"{site.agents[0].host}:5051"
+    assert request(agent, "POST", "/api/v1", '{"type": "PRUNE_IMAGES"}', timeout=PATIENCE)[0] == 200
+    assert site.inside(site.db, "cat /entry >/dev/null && echo intact") == ["intact"]
+    assert "seed" in site.must("compose", "run", "--rm", "db", "cat", "/data/seed")
 
 
 def test_a_shared_path_does_not_wait_even_if_another_service_would(site):

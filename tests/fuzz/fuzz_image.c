@@ -51,6 +51,11 @@ bool cache_use(const struct cache *c, const char *key) {
     return false;
 }
 
+uint64_t cache_count_files(const struct cache *c, const char *path) {
+    (void)c, (void)path;
+    return 0;
+}
+
 void cache_discard_if(const struct cache *c, const char *key,
                       bool (*is_damaged)(const struct cache *c, const char *key)) {
     (void)c, (void)key, (void)is_damaged;

@@ -114,7 +114,7 @@ static void upload_handle(struct agent_api *a, const struct http_request *reques
         unbuilt_handle(a, request);
 }
 
-/* Applies to the deepest recorded mount point at or above the path. A disk that is mounted there stays guarded. */
+/* The path is a recorded mount point, or below a missing one. A disk that is mounted there stays guarded. */
 static void mount_accept_handle(struct agent_api *a, const struct http_request *request) {
     char point[PATH_MAX], record[MOUNT_RECORD_BYTES];
     int work_fd = a->options.store->work_fd;
@@ -124,8 +124,10 @@ static void mount_accept_handle(struct agent_api *a, const struct http_request *
         return;
     }
     bool found = http_query_get(request->query, "path", point, sizeof point) == 0;
+    for (size_t len = found ? strlen(point) : 0; len > 1 && point[len - 1] == '/'; len--)
+        point[len - 1] = '\0';
     while (found && !mount_record_load(work_fd, point, record))
-        found = mount_path_ascend(point);
+        found = mount_path_ascend(point) && !mount_table_has(point);
     if (!found) {
         http_reply_text(
             request->exchange, 404,
@@ -135,6 +137,7 @@ static void mount_accept_handle(struct agent_api *a, const struct http_request *
         http_reply_text(request->exchange, 500, err.text);
     } else {
         mount_note_remove(work_fd, point, MOUNT_NOTE_CHANGED);
+        mount_note_remove(work_fd, point, MOUNT_NOTE_BARE);
         log_event(LOG_INFO, "mount_accepted", "path=%s", point);
         http_reply_text(request->exchange, 204, NULL);
     }

@@ -11,6 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/common/cache_files.h"
+#include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
 #include "base/hash.h"
 #include "base/text_file.h"
@@ -73,12 +75,31 @@ int mount_record_save(int work_fd, const char *point, const char *text, struct e
     return rc;
 }
 
+static bool note_lock(const char *point, const char *kind, short type) {
+    char name[NAME_BYTES];
+    struct flock range = cache_lock_range(name_of("", point, kind, name), type);
+    return fcntl(PREPARER_FD_LOCKS, F_OFD_SETLK, &range) == 0;
+}
+
+void mount_note_unlock(const char *point, const char *kind) {
+    (void)note_lock(point, kind, F_UNLCK);
+}
+
+bool mount_note_is_locked(int work_fd, const char *name) {
+    struct flock range = cache_lock_range(name, F_WRLCK);
+    int fd = openat(work_fd, CACHE_DIRECTORY "/" CACHE_LOCKS, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return false;
+    bool locked = fcntl(fd, F_OFD_GETLK, &range) == 0 && range.l_type != F_UNLCK;
+    (void)close(fd);
+    return locked;
+}
+
 int mount_note_open(int work_fd, const char *point, const char *kind) {
     char name[NAME_BYTES];
     (void)mkdirat(work_fd, MOUNT_NOTES, 0700);
     int fd = openat(work_fd, name_of(MOUNT_NOTES "/", point, kind, name), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0) return -1;
-    if (dprintf(fd, "%s", point) > 0 && flock(fd, LOCK_SH) == 0) return fd;
+    if (dprintf(fd, "%s", point) > 0 && note_lock(point, kind, F_RDLCK)) return fd;
     (void)close(fd);
     return -1;
 }

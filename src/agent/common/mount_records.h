@@ -2,10 +2,11 @@
  * The mount points that tasks have used through host paths. The preparer checks them (prepare/mount_guard.h), and the
  * agent raises the alarms (agent/mount_watch.h). KEY is a hash of the mount point.
  *
- *   meta/mounts/KEY                the identity of its file system, or one of the two words below
- *   meta/mounts/notes/KEY.missing  the mount point; each waiting preparer holds a shared lock on this file, and
- *                                  the agent removes it when the disk is back
- *   meta/mounts/notes/KEY.changed  the mount point; a task has started on another file system there */
+ *   meta/mounts/KEY             the identity of its file system, or one of the two words below
+ *   meta/mounts/notes/KEY.KIND  the mount point, if a task has found a problem there
+ *
+ * A note counts while a task holds the lock of its name in CACHE_LOCKS. The shim keeps that file open, so the lock ends
+ * with the task at the latest. */
 #ifndef CONCLAVE_AGENT_COMMON_MOUNT_RECORDS_H
 #define CONCLAVE_AGENT_COMMON_MOUNT_RECORDS_H
 
@@ -14,10 +15,13 @@
 
 #include "base/err.h"
 
-#define MOUNT_RECORDS      "meta/mounts"
-#define MOUNT_NOTES        MOUNT_RECORDS "/notes"
-#define MOUNT_NOTE_MISSING ".missing"
-#define MOUNT_NOTE_CHANGED ".changed"
+#define MOUNT_RECORDS "meta/mounts"
+#define MOUNT_NOTES   MOUNT_RECORDS "/notes"
+
+#define MOUNT_NOTE_MISSING ".missing" /* the task waits; the agent removes the note when the disk is back */
+#define MOUNT_NOTE_REBOUND ".rebound" /* the task waits, and a directory of the underlying disk is mounted there */
+#define MOUNT_NOTE_CHANGED ".changed" /* the task has started on another file system */
+#define MOUNT_NOTE_BARE    ".bare"    /* the task has started on files below the mount point */
 
 #define MOUNT_UNIDENTIFIED "mounted"  /* any file system matches */
 #define MOUNT_ACCEPTED     "accepted" /* nothing needs to be mounted there */
@@ -41,8 +45,11 @@ bool mount_record_load(int work_fd, const char *point, char ret[MOUNT_RECORD_BYT
 /* The record is on disk when this returns 0. */
 int mount_record_save(int work_fd, const char *point, const char *text, struct err *err);
 
-/* Creates the note, and returns a descriptor that holds a shared lock on it, or -1. */
+/* For the preparer: creates and locks the note. Returns its descriptor, or -1. */
 int mount_note_open(int work_fd, const char *point, const char *kind);
+void mount_note_unlock(const char *point, const char *kind);
+/* `name` is the note's file name. */
+bool mount_note_is_locked(int work_fd, const char *name);
 void mount_note_remove(int work_fd, const char *point, const char *kind);
 
 #endif

@@ -19,9 +19,11 @@
 #include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
 #include "agent/common/tree.h"
+#include "base/clock.h"
 #include "base/text_file.h"
 
 #define TURN_NAME     "turn %u" /* It has a lock, and no entry. */
+#define DISCARDED     "~"       /* follows the key in the name of a damaged entry, which keeps the lock of that key */
 #define TURN_PAUSE_US 50000
 
 struct entry {
@@ -90,6 +92,13 @@ uint64_t cache_measure(const struct cache *c, const char *path) {
     return bytes;
 }
 
+uint64_t cache_count_files(const struct cache *c, const char *path) {
+    struct disk_walk *walk = disk_walk_new(c->dir_fd, path, UINT64_MAX);
+    uint64_t count = walk && disk_walk_run(walk, always, NULL) ? disk_walk_entries(walk) : 0;
+    disk_walk_free(walk);
+    return count;
+}
+
 int cache_size_save(const struct cache *c, const char *path, bool sync, struct err *err) {
     const char *size = text_of("%" PRIu64 "\n", cache_measure(c, path));
     int fd = openat(c->dir_fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -120,10 +129,10 @@ int cache_drop(const struct cache *c, const char *key, struct err *err) {
 /* The entry is checked under a lock, because another process may have replaced it with a good one. */
 void cache_discard_if(const struct cache *c, const char *key,
                       bool (*is_damaged)(const struct cache *c, const char *key)) {
-    const char *aside = text_of("damaged-%s", key);
-    if (cache_begin(c, aside, NULL) == 0 && faccessat(c->dir_fd, key, F_OK, 0) == 0 && is_damaged(c, key))
-        (void)CRASH_POINT("dropped entry", renameat(c->dir_fd, key, c->dir_fd, text_of("%s.tmp/dropped", aside)));
-    cache_end(c, aside);
+    const char *turn = text_of("discard %s", key), *aside = text_of("%s" DISCARDED "%" PRIu64, key, clock_wall_ms());
+    if (lock(c->locks_fd, turn, F_WRLCK, F_OFD_SETLKW) && faccessat(c->dir_fd, key, F_OK, 0) == 0 && is_damaged(c, key))
+        (void)CRASH_POINT("dropped entry", renameat(c->dir_fd, key, c->dir_fd, aside));
+    unlock(c->locks_fd, turn);
 }
 
 void cache_end(const struct cache *c, const char *key) {
@@ -136,9 +145,10 @@ void cache_end(const struct cache *c, const char *key) {
 static bool evict(const struct cache *c, const char *key) {
     const char *tmp = text_of("%s.tmp", key);
     if (!lock(c->locks_fd, tmp, F_WRLCK, F_OFD_SETLK)) return false;
-    bool gone = lock(c->locks_fd, key, F_WRLCK, F_OFD_SETLK) &&
+    const char *used_as = text_of("%.*s", (int)strcspn(key, DISCARDED), key);
+    bool gone = lock(c->locks_fd, used_as, F_WRLCK, F_OFD_SETLK) &&
                 CRASH_POINT("eviction", renameat(c->dir_fd, key, c->dir_fd, tmp)) == 0;
-    unlock(c->locks_fd, key);
+    unlock(c->locks_fd, used_as);
     cache_end(c, key);
     return gone;
 }

@@ -33,7 +33,7 @@ int cache_begin(const struct cache *c, const char *key, struct err *err);
 int cache_commit(const struct cache *c, const char *path, const char *key, struct err *err);
 /* Between cache_begin and cache_end: waits until nobody uses the entry, and removes it. */
 int cache_drop(const struct cache *c, const char *key, struct err *err);
-/* Removes a damaged entry without waiting for its users, because it is of no use to them. */
+/* Frees the key of a damaged entry. Its files are not evicted while any task uses that key. */
 void cache_discard_if(const struct cache *c, const char *key,
                       bool (*is_damaged)(const struct cache *c, const char *key));
 /* Removes what is left of KEY.tmp, and lets the next maker in. */
@@ -44,6 +44,7 @@ int cache_turn_take(const struct cache *c, unsigned turns, unsigned *ret_turn, s
 void cache_turn_end(const struct cache *c, unsigned turn);
 
 uint64_t cache_measure(const struct cache *c, const char *path);
+uint64_t cache_count_files(const struct cache *c, const char *path);
 /* Notes the size of an entry that is new or has grown. Without `sync` the caller brings that to the disk. */
 int cache_size_save(const struct cache *c, const char *path, bool sync, struct err *err);
 /* Removes what dead makers have left, and the least recently used entries above the bound that nobody uses. */

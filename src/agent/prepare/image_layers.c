@@ -105,12 +105,22 @@ static int blob_unpack(struct pull *p, const struct stack *below, const char *ro
     return rc && rc != ERR_LIMIT ? err_wrap(err, "layer %.19s", u.digest) : rc;
 }
 
+/* A layer works without its count, so a failure is ignored. */
+static void count_save(const struct pull *p, const char *entry) {
+    unsigned long long count = cache_count_files(&p->cache, text_of("%s/%s/" STACK_ROOT, p->tmp, entry));
+    int fd = open(text_of("%s/" STACK_COUNT, entry), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0) return;
+    (void)dprintf(fd, "%llu\n", count);
+    (void)close(fd);
+}
+
 static int layer_make(struct pull *p, const struct plan *plan, const struct layer *layer, struct err *err) {
     const char *entry = text_of(NEW "/%s", layer->key), *root = text_of("%s/" STACK_ROOT, entry);
     int rc = mkdir(entry, 0700) == 0 && mkdir(root, 0755) == 0 ? 0 : err_sys(err, errno, "creating the directory");
     for (size_t i = 0; rc == 0 && i < json_array_size(layer->blobs); i++)
         rc = blob_unpack(p, &plan->ready, root, json_array_get(layer->blobs, i), err);
     if (rc == 0) (void)blobs_keep(p, layer->blobs, entry);
+    if (rc == 0) count_save(p, entry);
     return rc;
 }
 

@@ -40,8 +40,23 @@ static bool is_lost(const struct cache *c, const char *key, const char *name) {
     return faccessat(c->dir_fd, text_of("%s/%s", key, name), F_OK, 0) != 0 && errno == ENOENT;
 }
 
+static const char *verified; /* the keys of the layers that were found complete; NULL: layers are not verified */
+
+void stack_verify_layers(void) {
+    verified = "";
+}
+
+static bool lacks_files(const struct cache *c, const char *key) {
+    char count[24];
+    if (!verified || strstr(verified, key)) return false;
+    if (!text_file_read(c->dir_fd, text_of("%s/" STACK_COUNT, key), count, sizeof count)) return false;
+    if (cache_count_files(c, text_of("%s/" STACK_ROOT, key)) < strtoull(count, NULL, 10)) return true;
+    verified = text_of("%s %s", verified, key);
+    return false;
+}
+
 static bool is_damaged(const struct cache *c, const char *key) {
-    if (*key != STACK_OF_IMAGE) return is_lost(c, key, STACK_ROOT);
+    if (*key != STACK_OF_IMAGE) return is_lost(c, key, STACK_ROOT) || lacks_files(c, key);
     return is_lost(c, key, STACK_FILE) || is_lost(c, key, "config.json");
 }
 

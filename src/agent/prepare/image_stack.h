@@ -12,6 +12,7 @@
 #include "agent/prepare/cache.h"
 
 #define STACK_FILE       "stack"
+#define STACK_COUNT      "count" /* in a layer: the number of its files; it may be missing */
 #define STACK_ROOT       "rootfs"
 #define STACK_OF_IMAGE   'i'
 #define STACK_OF_LAYER   'l'
@@ -24,8 +25,10 @@ struct stack {
 
 /* Reads the stack of the image whose entry has this path. Those of its layers lie beside that. */
 int stack_load(int dir_fd, const char *image, struct stack *ret, struct err *err);
-/* As cache_use, for one image or layer. An entry that has lost its files is removed, so that it is pulled again. */
+/* As cache_use, for one image or layer. An entry that has lost its files is discarded, so that it is pulled again. */
 bool stack_entry_use(const struct cache *c, const char *key);
+/* From now on, this process also counts the files of each layer that it uses, which is too slow for a task's start. */
+void stack_verify_layers(void);
 /* As cache_use, for an image with all its layers. */
 bool stack_use(const struct cache *c, const char *image);
 /* Mounts the layers with the directory `upper` on top. `work` is an empty directory beside that. */

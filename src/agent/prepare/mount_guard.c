@@ -23,6 +23,7 @@
 #define WALK_FDS              16
 #define EMPTY_DIRECTORIES_MAX 1000 /* a larger tree counts as data */
 #define ZFS_MAGIC             0x2fc12fc1
+#define SEPARATE              " separate" /* ends the record of a mount point that is_separate */
 #define IN_MEMORY             "tmpfs "
 #define MISSING_TEXT                                                                                                   \
     "the disk at %.100s is not mounted: mount it, or start without its data with conclave agent accept-mount"
@@ -61,10 +62,13 @@ static bool is_mount_point(const char *path) {
 
 static unsigned directories_seen;
 
+/* Administrators mark bare mount points with empty files such as .keep or NOT_MOUNTED. */
+static bool is_marker(const char *name, const struct stat *st) {
+    return S_ISREG(st->st_mode) && st->st_size == 0 && (*name == '.' || strcasestr(name, "mount"));
+}
+
 static int on_entry(const char *path, const struct stat *st, int kind, struct FTW *place) {
-    (void)path;
-    (void)st;
-    (void)place;
+    if (kind == FTW_F) return !is_marker(path + place->base, st);
     return kind != FTW_D || ++directories_seen > EMPTY_DIRECTORIES_MAX;
 }
 
@@ -85,10 +89,26 @@ static bool is_expected(int work_fd, const char *point) {
     return mount_record_load(work_fd, point, record) && strcmp(record, MOUNT_ACCEPTED) != 0;
 }
 
+/* Whether the file system at the mount point is neither that of its parent directory nor the root file system. */
+static bool is_separate(const char *point) {
+    char above[PATH_MAX + sizeof "/.."];
+    struct stat own, parent, root;
+    (void)snprintf(above, sizeof above, "%s/..", point);
+    if (stat(point, &own) != 0 || stat(above, &parent) != 0 || stat("/", &root) != 0) return true;
+    return own.st_dev != parent.st_dev && own.st_dev != root.st_dev;
+}
+
+/* A bind mount from a missing disk still succeeds, but it shows a directory of the underlying file system. */
+static bool is_mounted(int work_fd, const char *point) {
+    char record[MOUNT_RECORD_BYTES];
+    bool was_separate = mount_record_load(work_fd, point, record) && strstr(record, SEPARATE);
+    return is_mount_point(point) && (!was_separate || is_separate(point));
+}
+
 /* Goes up from the path to its current mount point. Returns true if it stops at a recorded one before that. */
 static bool unmounted_find(int work_fd, const char *real, char ret_point[PATH_MAX]) {
     (void)snprintf(ret_point, PATH_MAX, "%s", real);
-    while (!is_mount_point(ret_point)) {
+    while (!is_mounted(work_fd, ret_point)) {
         if (is_expected(work_fd, ret_point)) return true;
         if (!mount_path_ascend(ret_point)) {
             memcpy(ret_point, "/", sizeof "/");
@@ -121,13 +141,15 @@ static bool is_removed(int fd) {
 /* Files that appear meanwhile do not end the wait, because they may be the first part of a restore. */
 int mount_guard_await(const struct job *job, const char *point, bool *ret_accepted, struct err *err) {
     int work_fd = work_open(job), note = -1;
+    bool is_rebound = is_mount_point(point) && !is_mounted(work_fd, point);
+    const char *kind = is_rebound ? MOUNT_NOTE_REBOUND : MOUNT_NOTE_MISSING;
     job_progress(job, text_of("Waiting because " MISSING_TEXT, point));
-    for (;;) {
-        *ret_accepted = !is_expected(work_fd, point);
-        if (*ret_accepted || is_removed(note) || is_mount_point(point)) break;
-        if (note < 0) note = mount_note_open(work_fd, point, MOUNT_NOTE_MISSING);
+    while (is_expected(work_fd, point) && !is_removed(note) && !is_mounted(work_fd, point)) {
+        if (note < 0) note = mount_note_open(work_fd, point, kind);
         (void)poll(NULL, 0, POLL_MS);
     }
+    *ret_accepted = !is_expected(work_fd, point) || (is_rebound && !is_separate(point) && is_mounted(work_fd, point));
+    mount_note_unlock(point, kind);
     if (note >= 0) (void)close(note);
     (void)close(work_fd);
     if (*ret_accepted || is_mount_point(point)) return 0;
@@ -166,12 +188,13 @@ static bool may_replace(const char *record, const char *identity) {
     return !strncmp(record, IN_MEMORY, strlen(IN_MEMORY)) && strncmp(record, identity, strcspn(record, ":")) != 0;
 }
 
-/* The original identity is kept, so that the warning ends when the original disk returns. A task does not fail for a
+/* The original identity is kept, so that the return of the original disk causes no warning. A task does not fail for a
  * record that cannot be saved, and the next task tries again. */
 static bool identity_matches(int work_fd, const char *point) {
     char record[MOUNT_RECORD_BYTES];
     const char *identity = identity_of(point);
     if (!identity) return true;
+    if (is_separate(point)) identity = text_of("%s" SEPARATE, identity);
     (void)mount_record_load(work_fd, point, record);
     if (!may_replace(record, identity)) return !strcmp(record, identity);
     (void)mount_record_save(work_fd, point, identity, NULL);
@@ -183,10 +206,9 @@ void mount_guard_record(const struct job *job, const char *path) {
     const char *real = guarded_path(job, path);
     if (!real) return;
     int work_fd = work_open(job), note = -1;
-    if (!unmounted_find(work_fd, real, point) && identity_matches(work_fd, point))
-        mount_note_remove(work_fd, point, MOUNT_NOTE_CHANGED);
-    else if (job->order->guards_mounts)
-        note = mount_note_open(work_fd, point, MOUNT_NOTE_CHANGED);
+    bool is_bare = unmounted_find(work_fd, real, point);
+    if ((is_bare || !identity_matches(work_fd, point)) && job->order->guards_mounts)
+        note = mount_note_open(work_fd, point, is_bare ? MOUNT_NOTE_BARE : MOUNT_NOTE_CHANGED);
     if (note >= 0) (void)close(note);
     (void)close(work_fd);
 }

@@ -28,6 +28,7 @@
 #include "agent/prepare/cni.h"
 #include "agent/prepare/etc_files.h"
 #include "agent/prepare/fetcher_program.h"
+#include "agent/prepare/image_stack.h"
 #include "agent/prepare/image_store.h"
 #include "agent/common/image_user.h"
 #include "agent/prepare/image_defaults.h"
@@ -249,6 +250,7 @@ static int pull(struct job *job, const char *image, struct err *err) {
     job->step = text_of("pull the image %.150s", image);
     job->request.force_pull = job->order->image_digest && !*job->order->image_digest;
     job->request.image = image;
+    stack_verify_layers();
     rc = image_get_early(job, &entry, err);
     if (rc == 0 || !disk_room_lacked(err)) return rc;
     (void)dprintf(STDERR_FILENO, "%s\n", err->text);

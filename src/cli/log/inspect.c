@@ -32,9 +32,9 @@ static int inspect_current(struct service_client *c, const char *name) {
     if (rc) return rc;
     const struct compose_service service = service_wanted(view);
     if (service_version(view, view->services[0]->version)->environment_hidden)
-        (void)fprintf(
-            stderr, "conclave: the environment variables of %s are hidden because you have only the view permission\n",
-            service.name);
+        (void)fprintf(stderr,
+                      "conclave: the environment variables of %s are hidden because you lack the run permission\n",
+                      service.name);
     return definition_print(c, &service, view->services[0]->source);
 }
 
