@@ -5,6 +5,7 @@ import json
 
 import pytest
 from apart import enter, needs_root
+from cluster import Timeout
 from images import tool
 from rig import WHERE
 from stack_site import COMMON
@@ -45,7 +46,7 @@ def up(bed, services: dict, *flags: str, **top) -> None:
 
 
 def running(bed, key: str) -> list:
-    return [copy for copy in bed.view(f"shop-{key}").get("copies", []) if copy["status"] == "running"]
+    return [copy for copy in bed.view(f"shop-{key}").get("copies", []) if copy["status"] in ("running", "healthy")]
 
 
 def hosts(bed, key: str) -> list:
@@ -72,6 +73,70 @@ def test_a_stateless_copy_makes_room(bed):
     up(bed, {"web": web, "store": service("2500M", taken)})
     assert hosts(bed, "store") == [taken]
     assert hosts(bed, "web") in [[other] for other in MACHINES if other != taken]
+
+
+def slow_server_displace(bed, **others) -> None:
+    """Each copy of web listens once /tmp/open exists. Returns when its replacement is running, but not listening."""
+    line = "until [ -e /tmp/open ]; do [ -e /tmp/crash ] && exit 1; sleep 0.1; done; exec httpd -f -p 8000"
+    web = service("2500M", placement={"constraints": ["node.hostname != a3"]})
+    web |= {"command": ["sh", "-c", line], "expose": [8000], "network_mode": None}
+    up(bed, {"web": web} | others)
+    (old,) = running(bed, "web")
+    bed.cli("task", "exec", old["task"], "--", "touch", "/tmp/open")
+    # This dependency is met only after the agent has reported the open port.
+    store = service("2500M", old["host"]) | {"depends_on": {"web": {"condition": "service_healthy"}}}
+    up(bed, {"web": web, "store": store} | others, "-d")
+    bed.until("the replacement runs", lambda: replacement(bed))
+
+
+def replacement(bed) -> str:
+    copies = running(bed, "web")
+    return next(copy["task"] for copy in copies if not copy.get("old")) if len(copies) == 2 else ""
+
+
+def assert_stays_waiting(bed, seconds: float) -> None:
+    with pytest.raises(Timeout):
+        bed.until("store runs", lambda: hosts(bed, "store"), seconds, 0.3)
+
+
+def test_a_move_waits_for_the_port_and_survives_crashes(bed):
+    slow_server_displace(bed)
+    assert_stays_waiting(bed, 1)
+    for _ in range(2):
+        crashed = replacement(bed)
+        bed.cli("task", "exec", crashed, "--", "touch", "/tmp/crash", status=None)
+        bed.until("another replacement runs", lambda crashed=crashed: replacement(bed) not in ("", crashed))
+    row = bed.view("shop-web")["services"][0]
+    assert (row["status"], bool(row.get("trouble"))) == ("running", False)
+    assert "its replacement has failed" in " ".join(bed.text("why", "shop-store").split())
+    bed.cli("task", "exec", replacement(bed), "--", "touch", "/tmp/open")
+    bed.until("store runs", lambda: hosts(bed, "store"))
+
+
+def test_a_move_waits_for_the_agent_of_a_client(bed):
+    slow_server_displace(bed, client=service(on="a3") | {"network_mode": None})
+    agent = bed.agents[2]
+    agent.kill()
+    agent.reap()
+    try:
+        bed.until("a3 is disconnected", lambda: bed.cluster.status().get("agents_back") == 2)
+        bed.cli("task", "exec", replacement(bed), "--", "touch", "/tmp/open")
+        assert_stays_waiting(bed, 2)
+    finally:
+        agent.start()
+    bed.until("store runs", lambda: hosts(bed, "store"))
+
+
+def test_copies_with_temporary_volumes_stay(bed):
+    tool("umoci", "config", "--image", bed.image.removeprefix("oci:"), "--tag", "volume", "--config.volume", "/data")
+    services = {
+        "anonymous": service("1000M", replicas=3) | {"volumes": ["/data"]},
+        "declared": service("1000M", replicas=3) | {"image": bed.image.replace(":base", ":volume")},
+    }
+    up(bed, services)
+    up(bed, services | {"store": service("2500M", "a1")}, "-d")
+    assert_stays_waiting(bed, 5)
+    assert hosts(bed, "anonymous") == hosts(bed, "declared") == MACHINES
 
 
 def test_a_global_service_gets_the_first_machine_that_returns(bed):

@@ -9,7 +9,9 @@
 #include "scheduler/planner/standby_images.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/services/slot_phase.h"
+#include "scheduler/state/services/status_labels.h"
 #include "scheduler/state/volumes/replicas.h"
+#include "wire/task_labels.h"
 
 #define PATIENCE_MS    2000 /* Evictions, and an update that stops its own old copy, go first. */
 #define REVIEW_MS      1000
@@ -52,6 +54,8 @@ static bool writes_outside(const Conclave__Services__Spec *spec) {
         const char *mode = strrchr(spec->volumes[i], ':');
         if (!mode || strcmp(mode, ":ro") != 0) return true;
     }
+    for (size_t i = 0; i < spec->n_parameters; i++)
+        if (!strncmp(spec->parameters[i], "volume=", strlen("volume="))) return true;
     return false;
 }
 
@@ -60,6 +64,11 @@ static bool has_fixed_address(const Conclave__Services__Spec *spec) {
     for (size_t i = 0; i < spec->n_port_names; i++)
         if (strchr(spec->port_names[i], ':')) return true;
     return spec->network_mode && !strcmp(spec->network_mode, "host");
+}
+
+/* Outside a stack, only a health check can tell when a replacement is listening. */
+static bool has_unchecked_port(const Conclave__Services__Spec *spec) {
+    return spec->n_port_names && !spec->stack && !spec->health && !spec->readiness;
 }
 
 /* This is stricter than the rule for a failover, which ends an outage of a service that was running. */
@@ -71,7 +80,9 @@ static bool must_stay(void *ctx, const struct slot *slot) {
     if (service == r->service || service->framework != r->service->framework) return true;
     if (!note || note->commands || service->replacing || slot_phase(slot) != SLOT_SERVING) return true;
     if (service->replaced || version->policy.restart.condition == RESTART_NONE) return true;
-    return writes_outside(version->parsed) || has_fixed_address(version->parsed);
+    if (writes_outside(version->parsed) || has_fixed_address(version->parsed)) return true;
+    if (has_unchecked_port(version->parsed)) return true;
+    return flag_reported(r->state, state_task(r->state, slot->task), LABEL_TEMPORARY_VOLUMES);
 }
 
 /* Returns the slot's old copy if it is on the agent and can be stopped before the new one starts; or NULL. */

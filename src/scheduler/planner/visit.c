@@ -8,6 +8,7 @@
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/push_wait.h"
 #include "scheduler/planner/relief.h"
+#include "scheduler/planner/room_handover.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/points/migrations.h"
@@ -238,6 +239,7 @@ static bool key_missing(const struct visit *v, const struct slot *slot, enum ste
 
 static bool step_waits(struct visit *v, const struct slot *slot, enum step step) {
     if (home_holds(v, slot, step)) return true;
+    if (step == STEP_withdraw && room_handover_holds(v->planner, slot)) return true;
     if (step == STEP_begin && relief_goes_first(&v->planner->view, slot, v->planner->now.cluster_ms)) return true;
     if (step == STEP_retire)
         return (slot->task || slot->old_task) &&

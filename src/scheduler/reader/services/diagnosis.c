@@ -145,6 +145,7 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
         finding_add(&e->held, slot);
         return;
     }
+    if (slot_serves_while_displaced(state, slot)) return;
     if (is_overdue(e, slot)) finding_add(&e->overdue, slot);
     if (result != SLOT_OPEN) {
         e->finished += result == SLOT_FINISHED;
@@ -759,6 +760,7 @@ void diagnose(const struct view *view, const struct service *service, int64_t *b
     ret->facts.starting = ret->waits || !strcmp(ret->status, "starting");
     ret->facts.all_ready = ret->ready >= ret->count;
     ret->facts.keeps_exiting = e.loop.found;
+    if (waiting_slot(&e) && ret->facts.has_fault) room_stall_say(view->state, service, budget, &ret->reason);
     blocker_say(view, ret);
     if (waiting_slot(&e) && ret->facts.has_fault && !ret->misfits)
         (void)cold_start_say(view, waiting_slot(&e), &ret->reason);
