@@ -137,6 +137,17 @@ def test_lookups_succeed_while_the_agent_restarts(hosts, client, how):
     await_new_name(hosts, client, f"after{how:d}")
 
 
+def test_lookups_succeed_while_the_agent_hangs(hosts, client):
+    for tcp in False, True:
+        hosts.agents[0].kill(signal.SIGSTOP)
+        try:
+            assert client.ask("tasks.web", tcp=tcp)[1] == 1
+            assert client.look_up(20, "tasks.web", "a.example") == [client.address, FOUND]
+        finally:
+            hosts.agents[0].kill(signal.SIGCONT)
+        await_new_name(hosts, client, f"thawed{tcp:d}")
+
+
 def test_a_killed_standby_is_replaced(hosts, client):
     (first,) = standbys(hosts)
     os.kill(first, signal.SIGKILL)
@@ -179,6 +190,12 @@ def test_a_large_answer_arrives_over_tcp(hosts, client, other_server):
             servers.callback(server.shutdown)
         hosts.until("a truncated reply", lambda: client.ask("many.example")[0] & TRUNCATED)
         assert client.ask("many.example", tcp=True)[1] == 300
+
+
+def test_copies_that_start_together_all_get_one_server(hosts):
+    hosts.up("many", STACK % "scale: 12")
+    for copy in hosts.copies("many-web"):
+        assert hosts.must("task", "exec", copy["task"], "--", "grep", "-c", "^nameserver", "/etc/resolv.conf") == "1\n"
 
 
 def test_a_server_that_only_the_copy_can_reach_stays_listed(hosts):

@@ -22,6 +22,8 @@
 #include "base/exit_status.h"
 
 #define TICK_MS           100
+#define UNREAD_CHECK_MS   250
+#define UNREAD_CHECKS_MAX 3
 #define LOCK_CHECK_TICKS  10
 #define LOCKED_CHECKS_MAX 5 /* An older agent waits 10 seconds for the lock of the networks. */
 
@@ -29,7 +31,7 @@ struct standby {
     struct store store;              /* only its descriptors */
     int agent_fd, lock_fd, state_fd; /* each may be -1 */
     struct fd_list sockets;
-    unsigned ticks, locked_checks;
+    unsigned ticks, locked_checks, unread_checks;
     uv_loop_t loop;
 
     /* while it serves */
@@ -86,7 +88,6 @@ static void serving_start(struct standby *s) {
                   (struct masters_source){masters_list, s->state});
     s->gateways.inherited = &s->sockets;
     gateways_follow(&s->gateways, true);
-    if (s->lock_fd >= 0) (void)listen(s->lock_fd, 1);
 }
 
 static void serving_stop(struct standby *s) {
@@ -118,16 +119,31 @@ static void agent_read(struct standby *s) {
     if (sys == EAGAIN) return;
     if (sys) {
         fd_replace(&s->agent_fd, -1);
+        if (s->lock_fd >= 0) (void)listen(s->lock_fd, 1);
         serving_start(s);
         return;
     }
     serving_stop(s);
+    s->unread_checks = 0;
+    if (list.count == 1) {
+        fd_list_close(&list);
+        return;
+    }
     fd_list_close(&s->sockets);
     fd_replace(&s->lock_fd, -1);
     if (list.count < DNS_STANDBY_EXTRA_FDS) _exit(0);
     fd_replace(&s->state_fd, list.fds[--list.count]);
     s->lock_fd = list.fds[--list.count];
     s->sockets = list;
+}
+
+/* Taking over from an agent that is only slow is harmless, because both give the same answers. */
+static void unread_check(struct standby *s) {
+    struct pollfd sockets[FD_LIST_MAX] = {{0}};
+    for (size_t i = 0; i < s->sockets.count; i++)
+        sockets[i] = (struct pollfd){.fd = s->sockets.fds[i], .events = POLLIN};
+    s->unread_checks = poll(sockets, s->sockets.count, 0) > 0 ? s->unread_checks + 1 : 0;
+    if (s->unread_checks >= UNREAD_CHECKS_MAX) serving_start(s);
 }
 
 /* ---- lifetime ---- */
@@ -159,9 +175,10 @@ static _Noreturn void standby_run(struct standby *s) {
     for (;;) {
         bool connected = s->agent_fd >= 0;
         struct pollfd events[] = {{.fd = connected ? s->agent_fd : STDIN_FILENO, .events = POLLIN},
-                                  {.fd = s->state ? s->lock_fd : -1, .events = POLLIN},
+                                  {.fd = connected ? -1 : s->lock_fd, .events = POLLIN},
                                   {.fd = s->state ? uv_backend_fd(&s->loop) : -1, .events = POLLIN}};
-        (void)poll(events, sizeof events / sizeof *events, s->state ? uv_backend_timeout(&s->loop) : -1);
+        int timeout_ms = s->state ? uv_backend_timeout(&s->loop) : UNREAD_CHECK_MS;
+        if (poll(events, sizeof events / sizeof *events, timeout_ms) == 0 && !s->state) unread_check(s);
         if (events[1].revents) _exit(0);
         if (events[0].revents && connected) agent_read(s);
         if (events[0].revents && !connected) agent_accept(s);

@@ -6,6 +6,8 @@
  *
  *   to the standby   the gateways' sockets, the lock of the host's networks, and a memory file with a StandbyState.
  *                    The agent serves from then on, until its connection closes. An empty list ends the standby.
+ *   to the standby   only the lock, at least once a second. If queries stay unread between two messages, the agent
+ *                    hangs, and the standby serves until the next one.
  *   to an agent      the gateways' sockets, as soon as it connects.
  *
  * The lock is for downgrades. An agent that knows no standby binds the port only once, after it has taken the lock, so

@@ -145,7 +145,7 @@ static int state_send(struct standby_control *c, struct fd_list *list, int lock_
     state.masters = masters;
     state.n_masters = source->addresses ? source->addresses(source->ctx, masters) : 0;
     uint64_t masters_hash = hash64_of(masters, sizeof masters);
-    if (!c->stale && masters_hash == c->masters_hash) return 0;
+    if (!c->stale && masters_hash == c->masters_hash) return fd_list_send(c->fd, &(struct fd_list){{lock_fd}, 1});
     int fd = memfd_create("dns-standby", MFD_CLOEXEC);
     if (fd < 0) return errno;
     list->fds[list->count++] = lock_fd;

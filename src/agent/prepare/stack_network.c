@@ -21,7 +21,7 @@
 #define INNER           "eth0"
 #define PAUSE_MS        10
 #define QUIET_PAUSES    200 /* before people are told what the copy waits for */
-#define PROBE_MS        500
+#define PROBE_S         4   /* allows for retransmissions, because a new link may drop its first packets */
 #define HOSTS_BYTES_MAX (8u << 20)
 
 static int rules_await(const struct job *job, char ret_tag[TAG_BYTES], uint32_t *ret_mtu, struct err *err) {
@@ -79,6 +79,8 @@ static int network_make(const char *tag, uint32_t address, uint32_t mtu, bool gu
     int sys = guest ? 0 : outer_make(outside, name, address, mtu, own);
     if (!sys && !guest) sys = inner_make(inside, address, mtu);
     if (sys) return err_sys(err, sys, "creating the interface %s", name);
+    /* The kernel activates a link some time after its peer comes up, but newer kernels do so when it is queried. */
+    (void)interface_get(outside, name, &(struct interface){0});
     sys = resolver_redirect(inside, firewall, address, gateway_of(address));
     return sys && !guest ? err_sys(err, sys, "redirecting DNS server " RESOLVER_TEXT " to the gateway") : 0;
 }
@@ -87,7 +89,7 @@ static int network_make(const char *tag, uint32_t address, uint32_t mtu, bool gu
 static bool resolver_suffices(const struct job *job, int probe) {
     const struct sockaddr_in at = {
         .sin_family = AF_INET, .sin_port = htons(53), .sin_addr = {inet_addr(RESOLVER_TEXT)}};
-    const struct timeval timeout = {.tv_usec = PROBE_MS * 1000L};
+    const struct timeval timeout = {.tv_sec = PROBE_S};
     return probe >= 0 && faccessat(job->dir_fd, PREPARER_GATEWAY_DNS, F_OK, 0) == 0 &&
            setsockopt(probe, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout) == 0 &&
            connect(probe, (const struct sockaddr *)&at, sizeof at) == 0;
