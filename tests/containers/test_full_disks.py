@@ -3,12 +3,15 @@
 
 import contextlib
 import os
+import pathlib
+import re
 import shutil
 
 import pytest
 from apart import enter, needs_root
 from cluster import wait_until
 from images import tool
+from inside import Terminal
 from rig import PATIENCE, WHERE
 from shortages import await_alarm, await_no_alarm
 from stack_hosts import StackHosts
@@ -23,7 +26,7 @@ FILL = "for i in 1 2 3; do cat /dev/zero >&3; busybox sync -f /etc/hosts; done"
 @pytest.fixture(scope="module")
 def site():
     enter("test_full_disks")
-    hosts = StackHosts(agents=1, tls=True)
+    hosts = StackHosts(agents=1, tls=True, agent_flags=("--host-paths", str(WHERE / "layout")))
     for path in DISK, OTHER:
         path.mkdir()
     tool("mkfs.ext4", "-q", "-b", "4096", "-N", "2000", "-O", "^has_journal", WHERE / "disk.img", "64M")
@@ -72,7 +75,7 @@ def test_a_restart_frees_tmp_and_stops_no_other_copy_early(site):
     up(site, "web", replicas=2)
     database = tasks(site, "db-main")
     run_in_last_copy(site, "web-main", f"exec 3>/tmp/junk; {FILL}")
-    await_alarm(site, FULL, "disk space", "largest user: service web-main", "/tmp", "conclave restart web-main")
+    await_alarm(site, FULL, "disk space", "largest user: service web-main", "/tmp", "restart --no-pull web-main")
     site.cli("restart", "-d", "db-main")
 
     site.user("eve", "run lab in images")
@@ -104,6 +107,39 @@ def test_a_restart_frees_inodes(site):
     await_space(site)
 
 
+def test_a_restart_needs_only_the_cached_image(site):
+    """No other task uses the image, and it is old enough to be the first thing that garbage collection removes."""
+    source, link = WHERE / "own", WHERE / "link"
+    shutil.copytree(WHERE / "layout", source)
+    tool("umoci", "config", "--image", f"{source}:base", "--config.env", "OWN=1")
+    link.symlink_to("own")
+    up(site, "solo", image=f"oci:{link}:base")
+    shutil.rmtree(source)
+    for entry in (DISK / "cache/images").glob("i*"):
+        os.utime(entry, (1, 1))
+    before = tasks(site, "solo-main")
+    run_in_last_copy(site, "solo-main", f"exec 3>/tmp/junk; {FILL}")
+    await_alarm(site, FULL, f"file system of {DISK} ", "conclave restart --no-pull solo-main")
+    take_last_blocks()
+    site.cli("restart", "--no-pull", "solo-main")
+    assert tasks(site, "solo-main") not in ([], before)
+    await_space(site)
+    assert "No such file" in site.cli("restart", "solo-main", status=1).stderr
+    with pytest.raises(AssertionError, match="outside this agent's --host-paths"):
+        up(site, "solo", image=f"oci:{link}:base", **{"x-host": False})
+    site.down("solo")
+
+
+def test_a_cached_image_outlives_its_entry_of_host_paths(site):
+    up(site, "plain", **{"x-host": False})
+    moved = (WHERE / "layout").rename(WHERE / "moved")
+    try:
+        site.cli("restart", "--no-pull", "plain-main")
+    finally:
+        moved.rename(WHERE / "layout")
+    site.down("plain")
+
+
 def test_a_full_volume_is_named_and_can_be_emptied_or_removed(site):
     def fill() -> None:
         run_in_last_copy(site, "app-main", f"exec 3>/data/junk; {FILL}; exec 3>&-")
@@ -115,21 +151,34 @@ def test_a_full_volume_is_named_and_can_be_emptied_or_removed(site):
     site.inside("app-main", "rm /data/junk")
     await_space(site)
     fill()
+    site.cli("stop", "app-main")
+    advice = await_alarm(site, FULL, "largest user: volume app_data", "conclave volume rm app_data")
+    terminal = Terminal([site.program, "volume", "rm", "app_data"], env=os.environ | site.environment(""))
+    terminal.type("", "permanently")
+    terminal.type("n\n", "canceled")
+    assert terminal.end() == 1
+    pathlib.Path(re.search("inside '(.*?)'", advice)[1], "junk").unlink()
+    await_space(site)
+    site.cli("restart", "app-main")
+    fill()
     site.down("app")
     await_alarm(site, FULL, "largest user: volume app_data")
     take_last_blocks()
-    site.cli("volume", "rm", "app_data")
+    warning = site.cli("volume", "rm", "app_data").stderr
+    assert "permanently" in warning and "volume restore" not in warning
     await_space(site)
 
 
 def test_no_service_is_blamed_for_other_files(site):
+    site.inside("db-main", "head -c 9000000 /dev/zero >/data/row")
     tool("fallocate", "-l", str(shutil.disk_usage(DISK).free - 100000), DISK / "foreign")
-    await_alarm(site, FULL, "largest user: files that belong to no task")
+    await_alarm(site, FULL, "largest user: files that belong to no task", "second largest is service db-main")
     (DISK / "foreign").unlink()
     await_space(site)
 
 
 def test_a_host_path_on_another_disk(site):
+    up(site, "browser", volumes=[f"{OTHER}:/all"])
     up(site, "media", volumes=[f"{OTHER}/films:/films"])
     run_in_last_copy(site, "media-main", "cat /dev/zero >/films/junk")
     text = await_alarm(site, "HOST_DISK_FULL", "largest user: service media-main (8 MB)", f"host path {OTHER}/films")

@@ -51,7 +51,7 @@ def test_a_service_that_has_taken_the_memory_can_be_restarted(site):
     site.machines[0].run("""until [ -d /run/leaked ]; do sleep 0.1; done; mkdir /run/fill
         mount -t tmpfs -o size=100% ballast /run/fill
         fallocate -l $(awk '/MemTotal/ {t=$2} /MemAvailable/ {print int($2 - t / 40)}' /proc/meminfo)K /run/fill/x""")
-    await_alarm(site, "AGENT_MEMORY_SHORT", "largest user: service leak", "conclave restart leak")
+    await_alarm(site, "AGENT_MEMORY_SHORT", "largest user: service leak", "conclave restart --no-pull leak")
     site.cli("restart", "leak")
     await_no_alarm(site, "AGENT_MEMORY_SHORT")
     site.machines[0].run("rm /run/fill/x")

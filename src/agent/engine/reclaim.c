@@ -118,6 +118,19 @@ static bool is_full(const struct reclaim *r, const struct step *s) {
     return r->room->lacks[ROOM_DISK] || s->room.bytes < s->room.floor / 2 || s->room.inodes < floor_inodes(s) / 2;
 }
 
+/* Whether a copy with an image may have to stop before its replacement can start. */
+static bool needs_image_holds(const struct reclaim *r, const struct step *s) {
+    if (!is_full(r, s) && !room_full(r->room)) return false;
+    for (const struct instance *task = NULL; (task = task_table_next(r->tasks, task));)
+        if (task->copy && task->has_image) return true;
+    return false;
+}
+
+/* Once the disk is no longer full, the holds yield to work that would otherwise fail, such as a new version's pull. */
+static bool image_holds_yield(struct reclaim *r, const struct step *s) {
+    return !needs_image_holds(r, s) && !is_full(r, s) && reclaimable_release_images(r->data);
+}
+
 /* If the floor is out of reach, a little space still lets the agent record what its running tasks do. */
 static bool records_serve(struct reclaim *r, const struct step *s) {
     const struct shortfall bytes = {.bytes = s->room.floor, .partial = true, .points = &emergency};
@@ -267,6 +280,7 @@ static bool requests_serve(struct reclaim *r, const struct step *s) {
         if (reclaimable_delete(r->data, &lack)) return true;
         if (disk_request_need(id) == DISK_REQUIRED) {
             if (!has_settled(r, s)) continue;
+            if (image_holds_yield(r, s)) return true;
             r->alarm_ms = s->now_ms;
         }
         disk_request_set_rejected(r->cache_fd, id, true);
@@ -288,6 +302,7 @@ static bool unsized_serve(struct reclaim *r, const struct step *s) {
     if (reclaimable_delete(r->data, &piece)) return true;
     if (!disk_room_is_more(s->room, r->unsized_room)) {
         if (!has_settled(r, s)) return false;
+        if (image_holds_yield(r, s)) return true;
         r->alarm_ms = s->now_ms;
     }
     r->exhausted_fd = disk_signal_give(r->cache_fd, DISK_EXHAUSTED);
@@ -358,6 +373,7 @@ static void observe(struct reclaim *r, struct step *s) {
         (void)close(r->exhausted_fd);
         r->exhausted_fd = -1;
     }
+    r->changed |= reclaimable_hold_images(r->data, needs_image_holds(r, s));
     requests_read(r, s);
     pressure_observe(r, s);
 }

@@ -53,6 +53,11 @@ void reclaimable_close(struct reclaimable *r);
 bool reclaimable_is_busy(const struct reclaimable *r);
 /* Starts a measurement. Unless it is `complete`, it skips the sandboxes of successful batch tasks. */
 void reclaimable_measure(struct reclaimable *r, bool complete);
+/* Sets whether measurements also hold the images that are in use (image_holds.h), and ends expired holds. Returns
+ * whether a new measurement is due. This and the next function must not be called while busy. */
+bool reclaimable_hold_images(struct reclaimable *r, bool hold);
+/* Ends all holds, and returns whether there were any. */
+bool reclaimable_release_images(struct reclaimable *r);
 /* Updates store->reclaimable_bytes for the current restore points, which need no measurement. */
 void reclaimable_recount(struct reclaimable *r);
 /* Starts deleting from the first class that has data, and no more than the shortfall needs. Returns false if, according

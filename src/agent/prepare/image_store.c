@@ -22,6 +22,21 @@ static bool is_scout(const struct job *job) {
     return job->order->image_digest && !*job->order->image_digest;
 }
 
+/* A pinned build that is cached does not need its source. The task must still be allowed to use the source's path,
+ * which is part of the cache key. */
+static int disk_source_find(struct pull *p, const char *path, struct err *err) {
+    const char *image = p->job->request.image, *file = text_of("%.*s", (int)strcspn(path, ":"), path);
+    int fd = host_path_open(p->job, file, err);
+    if (fd < 0 && !p->pin) return fd;
+    p->path = fd < 0 ? host_path_former(p->job, file) : path_of(fd);
+    if (fd < 0 && !p->path) return fd;
+    p->source = text_of("%.*s%s%s", (int)(path - image), image, p->path, path + strlen(file));
+    if (fd >= 0) return 0;
+    if (!pull_name_use(p, pull_build_key(p, p->pin), 0) || pull_lacks_original(p)) return fd;
+    *err = (struct err){0};
+    return 0;
+}
+
 static int source_find(struct pull *p, struct err *err) {
     const char *image = p->job->request.image, *path = image_disk_path(image), *pin = p->job->order->image_digest;
     if (is_scout(p->job)) pin = NULL;
@@ -39,12 +54,8 @@ static int source_find(struct pull *p, struct err *err) {
         p->source = p->pin ? text_of("%s@%s", p->repository, p->pin) : text_of("docker://%s", image);
         return 0;
     }
-    int len = (int)strcspn(path, ":"), fd = host_path_open(p->job, text_of("%.*s", len, path), err);
-    if (fd < 0) return fd;
     p->pin = pin;
-    p->path = path_of(fd);
-    p->source = text_of("%.*s%s%s", (int)(path - image), image, p->path, path + len);
-    return 0;
+    return disk_source_find(p, path, err);
 }
 
 /* A registry may limit an account, an address or one repository, and does not say which. So a pause holds for one role,

@@ -11,6 +11,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#define LINKS_MAX 40 /* as in the kernel */
+
 static int part_make(int dir_fd, const char *name, bool file, const struct job_user *owner) {
     bool made = (file ? mknodat(dir_fd, name, S_IFREG | 0644, 0) : mkdirat(dir_fd, name, 0755)) == 0;
     if (made ? fchownat(dir_fd, name, owner->uid, owner->gid, AT_SYMLINK_NOFOLLOW) != 0 : errno != EEXIST) return -1;
@@ -59,13 +61,42 @@ bool path_within(const char *path, const char *directory) {
     return *path && !strncmp(path, directory, len) && (path[len] == '/' || !path[len]);
 }
 
-bool host_path_permitted(const struct job *job, const char *path) {
+/* Like realpath(3), but any part of an absolute path may be missing. */
+static bool path_resolve_missing(const char *path, char ret[PATH_MAX]) {
+    char *rest = text_of("%s", path), target[PATH_MAX];
+    unsigned links = 0;
+    *ret = '\0';
+    if (*path != '/') return realpath(path, ret) != NULL;
+    for (const char *name; (name = strsep(&rest, "/")) != NULL;) {
+        if (!path_normalise(text_of("%s/%s", ret, name), ret)) return false;
+        ssize_t len = readlink(ret, target, sizeof target);
+        if (len < 0 && (errno == EINVAL || errno == ENOENT)) continue;
+        if (len <= 0 || ++links > LINKS_MAX) return false;
+        rest = text_of("../%.*s/%s", (int)len, target, rest ? rest : "");
+        if (*target == '/') *ret = '\0';
+    }
+    return true;
+}
+
+static bool is_permitted(const struct job *job, const char *path, bool may_be_missing) {
     if (job->order->any_host_path) return true;
     char *list = text_of("%s", job->order->host_paths), real[PATH_MAX];
     if (path_within(path, job->order->work) || path_within(job->order->work, path)) return false;
-    for (const char *one; (one = strsep(&list, ",")) != NULL;)
-        if (realpath(one, real) && path_within(path, real)) return true;
+    for (const char *one; (one = strsep(&list, ",")) != NULL;) {
+        bool resolved = may_be_missing ? path_resolve_missing(one, real) : realpath(one, real) != NULL;
+        if (resolved && path_within(path, real)) return true;
+    }
     return false;
+}
+
+bool host_path_permitted(const struct job *job, const char *path) {
+    return is_permitted(job, path, false);
+}
+
+const char *host_path_former(const struct job *job, const char *path) {
+    char real[PATH_MAX];
+    if (access(path, F_OK) == 0 || errno != ENOENT) return NULL;
+    return path_resolve_missing(path, real) && is_permitted(job, real, true) ? text_of("%s", real) : NULL;
 }
 
 int host_path_open(const struct job *job, const char *path, struct err *err) {

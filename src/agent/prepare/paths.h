@@ -23,5 +23,7 @@ bool path_within(const char *path, const char *directory);
 bool host_path_permitted(const struct job *job, const char *path);
 /* Opens a path of the host as O_PATH if the task may use it. Returns the descriptor or an error. */
 int host_path_open(const struct job *job, const char *path, struct err *err);
+/* Returns the path without links that a deleted or moved file had, or NULL if the task may not use that path. */
+const char *host_path_former(const struct job *job, const char *path);
 
 #endif

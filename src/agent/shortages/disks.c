@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <stdlib.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -10,6 +11,7 @@
 #include <unistd.h>
 
 #include "agent/common/disk_usage.h"
+#include "agent/common/path_open.h"
 #include "agent/common/preparer.h"
 #include "agent/common/pushed_files.h"
 #include "agent/shortages/mounts.h"
@@ -55,13 +57,15 @@ static bool may_continue(void *ctx) {
     return !*d->survey->closing && clock_mono_ms() < d->deadline_ms;
 }
 
-/* disk_walk_new crosses no mount point, so the walk starts from a descriptor of the directory itself. */
-static uint64_t path_measure(struct disk *d, const char *path, bool any_device) {
+/* disk_walk_new crosses no mount point, so the walk starts from a descriptor of the directory itself. A task
+ * can replace parts of a nested host path with links, and each btrfs subvolume has its own st_dev. */
+static uint64_t path_measure(struct disk *d, const char *path, bool is_host_path) {
     struct stat st;
     uint64_t amount = 0;
-    int fd = *d->survey->closing ? -1 : openat(d->survey->work_fd, path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    if (*d->survey->closing) return 0;
+    int fd = path_open(d->survey->work_fd, path, O_PATH | O_NOFOLLOW, is_host_path ? RESOLVE_NO_SYMLINKS : 0);
     if (fd < 0) return 0;
-    if (fstat(fd, &st) == 0 && (any_device || st.st_dev == d->dev)) {
+    if (fstat(fd, &st) == 0 && (is_host_path || st.st_dev == d->dev)) {
         struct disk_walk *walk = disk_walk_new(fd, ".", UINT64_MAX);
         amount = d->inodes ? 1 : (uint64_t)st.st_blocks * BLOCK_BYTES;
         d->deadline_ms = clock_mono_ms() + WALK_MS;
@@ -78,14 +82,15 @@ static uint64_t path_measure(struct disk *d, const char *path, bool any_device) 
 /* ---- volumes and host paths ---- */
 
 /* Data that several services or none have mounted is reported under its own name. */
-static void data_tally(struct disk *d, const char *path, const char *name, uint64_t amount) {
+static void data_tally(struct disk *d, const char *path, const char *name, bool has_plain_files) {
     const char *user = NULL;
     for (size_t i = 0; i < d->mounts->written_count; i++) {
         const struct written_path *w = &d->mounts->written[i];
         if (mount_path_within(w->path, path)) user = !user || !strcmp(user, w->user) ? w->user : "";
     }
     bool has_user = user && *user;
-    tally_add(d->survey, has_user ? user : name, has_user ? name : "", amount);
+    tally_volume(d->survey, has_user ? user : name, has_user ? name : "", has_plain_files ? path : "",
+                 path_measure(d, path, false));
 }
 
 static void entries_visit(struct disk *d, const char *parent, const char *name,
@@ -105,33 +110,46 @@ static void volume_tally(struct disk *d, const char *parent, const char *name) {
     bool replicated = !strcmp(parent + strlen(d->survey->work), "/" REPLICAS_DIRECTORY);
     const char *end = replicated ? strrchr(name, '.') : NULL;
     TEXT_SET(path, "%s/%s", parent, name);
-    if (*name != '.') TEXT_SET(label, "volume %.*s", end ? (int)(end - name) : NAME_MAX, name);
-    data_tally(d, path, label, path_measure(d, path, false));
+    if (*name != '.') TEXT_SET(label, VOLUME_LABEL "%.*s", end ? (int)(end - name) : NAME_MAX, name);
+    data_tally(d, path, label, !replicated && *name != '.');
 }
 
 static void role_tally(struct disk *d, const char *parent, const char *name) {
     entries_visit(d, parent, name, volume_tally);
 }
 
-/* Returns the outermost path on this disk that contains `path` and that a task has mounted, or NULL. */
-static const struct written_path *written_around(const struct disk *d, const char *path) {
-    const struct written_path *outermost = NULL;
+/* Returns the innermost path on this disk, other than `except`, that contains `path` and that a task has mounted. */
+static const struct written_path *written_around(const struct disk *d, const char *path,
+                                                 const struct written_path *except) {
+    const struct written_path *innermost = NULL;
     for (size_t i = 0; i < d->mounts->written_count; i++) {
         const struct written_path *w = &d->mounts->written[i];
-        if (!strcmp(w->mount->device, d->device) && mount_path_within(outermost ? outermost->path : path, w->path))
-            outermost = w;
+        if (w == except || strcmp(w->mount->device, d->device) != 0 || !mount_path_within(path, w->path)) continue;
+        if (!innermost || mount_path_within(w->path, innermost->path)) innermost = w;
     }
-    return outermost;
+    return innermost;
 }
 
+/* A file counts for the innermost host path that contains it, so a service that mounts a whole disk is not blamed for
+ * the directories of other services. */
 static void host_paths_tally(struct disk *d) {
+    const struct written_path *all = d->mounts->written;
+    int64_t *amounts = calloc(d->mounts->written_count + 1, sizeof *amounts);
+    if (!amounts) return;
     for (size_t i = 0; i < d->mounts->written_count; i++) {
-        const struct written_path *w = &d->mounts->written[i];
-        char label[MOUNT_PATH_BYTES];
-        if (mount_path_within(w->path, d->survey->work) || written_around(d, w->path) != w) continue;
-        TEXT_SET(label, "host path %s", w->path);
-        data_tally(d, w->path, label, path_measure(d, w->path, true)); /* Each btrfs subvolume has its own st_dev. */
+        if (mount_path_within(all[i].path, d->survey->work) || strcmp(all[i].mount->device, d->device) != 0) continue;
+        const struct written_path *parent = written_around(d, all[i].path, &all[i]);
+        int64_t amount = (int64_t)path_measure(d, all[i].path, true);
+        amounts[i] += amount;
+        if (parent && parent->mount == all[i].mount) amounts[parent - all] -= amount;
     }
+    for (size_t i = 0; i < d->mounts->written_count; i++) {
+        char label[MOUNT_PATH_BYTES];
+        if (amounts[i] <= 0) continue;
+        TEXT_SET(label, "host path %s", all[i].path);
+        tally_add(d->survey, *all[i].user ? all[i].user : label, *all[i].user ? label : "", (uint64_t)amounts[i]);
+    }
+    free(amounts);
 }
 
 /* ---- open files that no directory walk finds ---- */
@@ -172,7 +190,7 @@ static bool writes_elsewhere(const struct disk *d, const struct open_file *file,
     struct statx on_host;
     if ((task && task->has_image) || mount_path_within(file->target, d->survey->work)) return false;
     if (fstatat(file->dir_fd, file->name, &link, AT_SYMLINK_NOFOLLOW) != 0 || !(link.st_mode & S_IWUSR)) return false;
-    return !written_around(d, file->target) && cached_stat(AT_FDCWD, file->target, &on_host) &&
+    return !written_around(d, file->target, NULL) && cached_stat(AT_FDCWD, file->target, &on_host) &&
            on_host.stx_ino == st->stx_ino;
 }
 
@@ -247,10 +265,19 @@ static void others_survey(struct disk *d, const char *work) {
     disk_describe(d, where, shortage);
 }
 
+/* If the path is too long, the alarm keeps its general advice. */
+static void work_remedy_set(const struct survey *s, struct shortage *ret) {
+    TEXT_SET(ret->remedy, "free up space on the file system of %s (--work-dir)%s", s->work,
+             s->lacks[ROOM_DISK] ? "" : ", or move volumes to another machine");
+    if (strlen(ret->remedy) == sizeof ret->remedy - 1) *ret->remedy = '\0';
+    survey_ascii_force(ret->remedy);
+}
+
 void disks_survey(struct survey *s) {
     struct shortage *of_work = shortage_set(s, SHORTAGE_WORK_DISK, s->lacks[ROOM_DISK] || s->lacks[ROOM_WORK]);
     struct mounts mounts;
     struct disk disk = {.survey = s, .mounts = &mounts};
+    if (of_work) work_remedy_set(s, of_work);
     if (!s->full) return;
     mounts_read(s, &mounts);
     const char *work = work_device(s, &mounts);

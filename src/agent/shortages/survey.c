@@ -21,6 +21,11 @@ void survey_format(char *ret, size_t size, const char *format, ...) {
     va_end(ap);
 }
 
+void survey_ascii_force(char *text) {
+    for (; *text; text++)
+        if (*text < ' ' || *text > '~') *text = '?';
+}
+
 uint64_t survey_number(const char *path, const char *key, unsigned index) {
     char text[2048];
     uint64_t number = 0;

@@ -11,6 +11,7 @@
 #include "base/buf.h"
 
 #define SURVEY_LIST_BYTES (32u << 20) /* of any list; further items are not counted */
+#define VOLUME_LABEL      "volume "   /* precedes the name of a volume in a user or place */
 
 struct surveyed_task {
     char *id, *container; /* owned */
@@ -50,6 +51,8 @@ void survey_release(struct survey *s);
 /* Formats into an array, and truncates what does not fit. */
 #define TEXT_SET(array, ...) survey_format(array, sizeof(array), __VA_ARGS__)
 void survey_format(char *ret, size_t size, const char *format, ...) __attribute__((format(printf, 3, 4)));
+/* Names come from tasks and from the file system. The leader rejects a report with invalid UTF-8. */
+void survey_ascii_force(char *text);
 /* Returns number `index`, from 0, of those that follow the first `key` in a small file, or 0 if there is none. */
 uint64_t survey_number(const char *path, const char *key, unsigned index);
 /* Calls `each` for every line of a file. */
@@ -78,6 +81,8 @@ void survey_open_files(const struct survey *s, const struct process *process,
 /* The tally adds up one resource at a time. The copies of a service count together, and so do the host's processes that
  * have the same name. `place` says where the amount is, and may be empty. */
 void tally_add(struct survey *s, const char *user, const char *place, uint64_t amount);
+/* The same for a volume. `directory` is where its files can be deleted on the host, or is empty. */
+void tally_volume(struct survey *s, const char *user, const char *place, const char *directory, uint64_t amount);
 /* These two also add to the task's `held`. */
 void tally_task(struct survey *s, struct surveyed_task *task, const char *place, uint64_t amount);
 void tally_process(struct survey *s, const struct process *process, const char *place, uint64_t amount);

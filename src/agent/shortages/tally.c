@@ -5,30 +5,29 @@
 #include "agent/shortages/survey.h"
 
 #define SERVICE_PREFIX "service "
-#define MINOR_PARTS    20 /* A user with less than one such part of a disk's data is not blamed for unmeasured files. */
+#define MINOR_PARTS    20 /* The second largest user is named if it has one such part of a disk's data. */
 
 struct entry {
-    char user[SHORTAGE_USER_BYTES], place[160];
+    char user[SHORTAGE_USER_BYTES], place[160], directory[200];
     uint64_t amount;
 };
 
-/* Names come from tasks and from the file system. The leader rejects a report with invalid UTF-8. */
-static void ascii_force(char *text) {
-    for (; *text; text++)
-        if (*text < ' ' || *text > '~') *text = '?';
-}
-
-void tally_add(struct survey *s, const char *user, const char *place, uint64_t amount) {
+void tally_volume(struct survey *s, const char *user, const char *place, const char *directory, uint64_t amount) {
     struct entry entry = {.amount = amount};
     if (!amount) return;
     TEXT_SET(entry.user, "%s", user);
     TEXT_SET(entry.place, "%s", place);
+    if (strlen(directory) < sizeof entry.directory) TEXT_SET(entry.directory, "%s", directory);
     if (!s->tally.data) buf_init(&s->tally, SURVEY_LIST_BYTES);
     struct entry *last = s->tally.len ? (struct entry *)(void *)(s->tally.data + s->tally.len) - 1 : NULL;
-    if (last && !strcmp(last->user, entry.user) && !strcmp(last->place, entry.place))
+    if (last && !strcmp(last->user, entry.user) && !strcmp(last->place, entry.place) && !*directory)
         last->amount += amount;
     else
         (void)buf_append(&s->tally, &entry, sizeof entry);
+}
+
+void tally_add(struct survey *s, const char *user, const char *place, uint64_t amount) {
+    tally_volume(s, user, place, "", amount);
 }
 
 /* The ID of a copy begins with the name of its service and a dot. */
@@ -83,7 +82,7 @@ static struct entry largest_find(struct buf *tally, uint64_t *ret_total) {
 }
 
 /* Returns whether a copy of the largest user is among them. Those are listed first, because the list is bounded. */
-static bool relieving_list(const struct survey *s, uint64_t needed, struct shortage *ret) {
+static bool relieving_list(const struct survey *s, uint64_t needed, const char *largest, struct shortage *ret) {
     bool of_largest = false;
     ret->relieving_count = 0;
     for (int pass = 0; needed && pass < 2; pass++) {
@@ -91,7 +90,7 @@ static bool relieving_list(const struct survey *s, uint64_t needed, struct short
             char user[SHORTAGE_USER_BYTES];
             if (!s->tasks[i].copy || s->tasks[i].held < needed) continue;
             tally_task_name(&s->tasks[i], user);
-            if ((strcmp(user, ret->user) == 0) != (pass == 0)) continue;
+            if ((strcmp(user, largest) == 0) != (pass == 0)) continue;
             TEXT_SET(ret->relieving[ret->relieving_count], "%s", s->tasks[i].id);
             ret->relieving_count++;
             of_largest |= pass == 0;
@@ -100,8 +99,10 @@ static bool relieving_list(const struct survey *s, uint64_t needed, struct short
     return of_largest;
 }
 
+/* A clause that does not fit is omitted, because a truncated path or command would mislead. */
 static void detail_add(struct shortage *ret, const char *before, const char *text, const char *after) {
     size_t len = strlen(ret->detail);
+    if (len + strlen("; ") + strlen(before) + strlen(text) + strlen(after) >= sizeof ret->detail) return;
     survey_format(ret->detail + len, sizeof ret->detail - len, "%s%s%s%s", len ? "; " : "", before, text, after);
 }
 
@@ -109,25 +110,41 @@ static void amount_format(char *ret, size_t size, uint64_t amount, bool bytes) {
     survey_format(ret, size, "%" PRIu64 "%s", bytes ? amount >> 20 : amount, bytes ? " MB" : "");
 }
 
+/* Unmeasured files may be the operating system's, so the user that follows them is named too. */
+static void second_describe(const struct entry *second, bool bytes, struct shortage *ret) {
+    char amount[sizeof ret->amount], text[sizeof ret->detail];
+    amount_format(amount, sizeof amount, second->amount, bytes);
+    TEXT_SET(text, "%s (%s)%s", second->user, amount, *second->place ? ", mostly in " : "");
+    detail_add(ret, "the second largest is ", text, second->place);
+}
+
 void tally_finish(struct survey *s, struct tally_terms terms, struct shortage *ret) {
-    char rest_text[sizeof ret->amount];
     uint64_t total = 0;
     if (!s->full) return;
-    struct entry largest = largest_find(&s->tally, &total);
+    const struct entry largest = largest_find(&s->tally, &total);
     uint64_t rest = terms.used > total ? terms.used - total : 0;
-    if (rest > largest.amount && largest.amount < terms.used / MINOR_PARTS)
-        largest = (struct entry){.user = "files that belong to no task", .amount = rest};
-    TEXT_SET(ret->user, "%s", largest.user);
-    amount_format(ret->amount, sizeof ret->amount, largest.amount, terms.bytes);
-    amount_format(rest_text, sizeof rest_text, rest, terms.bytes);
+    bool rest_leads = rest > largest.amount;
+    bool is_named = !rest_leads || largest.amount > terms.used / MINOR_PARTS;
+    TEXT_SET(ret->user, "%s", rest_leads ? "files that belong to no task" : largest.user);
+    amount_format(ret->amount, sizeof ret->amount, rest_leads ? rest : largest.amount, terms.bytes);
     *ret->detail = '\0';
-    if (*largest.place) detail_add(ret, "the largest user holds most in ", largest.place, "");
-    if (relieving_list(s, terms.needed, ret))
-        detail_add(ret, "conclave restart ", ret->user + strlen(SERVICE_PREFIX), " frees enough");
-    if (rest > largest.amount) detail_add(ret, "files that belong to no task use another ", rest_text, "");
-    ascii_force(ret->text);
-    ascii_force(ret->user);
-    ascii_force(ret->detail);
+    if (rest_leads) {
+        detail_add(ret, "find the largest user's files with ", terms.bytes ? "du -xh" : "du -x --inodes", "");
+        if (is_named) second_describe(&largest, terms.bytes, ret);
+    } else if (*largest.place) {
+        detail_add(ret, "the largest user holds most in ", largest.place, "");
+    }
+    if (relieving_list(s, terms.needed, largest.user, ret))
+        detail_add(ret, "conclave restart --no-pull ", largest.user + strlen(SERVICE_PREFIX), " frees enough");
+    else if (is_named && *largest.directory)
+        detail_add(ret, "to shrink the volume, log in to that machine and delete unneeded files inside '",
+                   largest.directory, "'");
+    if (!rest_leads && *largest.directory && !*largest.place)
+        detail_add(ret, "to delete all of its data, stop its services and run conclave volume rm ",
+                   largest.user + strlen(VOLUME_LABEL), "");
+    survey_ascii_force(ret->text);
+    survey_ascii_force(ret->user);
+    survey_ascii_force(ret->detail);
     buf_clear(&s->tally);
     for (size_t i = 0; i < s->task_count; i++)
         s->tasks[i].held = 0;

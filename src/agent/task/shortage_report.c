@@ -45,6 +45,7 @@ size_t shortage_alarms(const struct shortage_report *report, const struct room *
         if (!room->lacks[lack]) continue;
         const struct shortage *cause = cause_of(report, lack);
         ret[count] = (struct shortage_alarm){.code = room_code(lack), .next = room_next(lack)};
+        if ((lack == ROOM_DISK || lack == ROOM_WORK) && *cause->remedy) ret[count].next = cause->remedy;
         /* A disk that began by lacking space may now lack inodes, which the measurement is then about. */
         alarm_describe(&ret[count++], lack == ROOM_DISK && *cause->text ? cause->text : room->texts[lack], cause);
     }

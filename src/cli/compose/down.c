@@ -13,6 +13,7 @@
 #include "cli/service/down.h"
 #include "cli/service/points/client.h"
 #include "cli/service/stack_client.h"
+#include "cli/volume/remove.h"
 
 struct down {
     bool volumes, yes, remove_orphans;
@@ -112,6 +113,8 @@ static int down(struct compose *c, const struct down *d) {
     if (rc == 0 && !c->has_file && (d->volumes || d->images)) rc = nearby_file_read(c);
     if (rc == 0 && d->volumes)
         rc = compose_volumes_select(c, services, c->operands.count ? VOLUMES_MOUNTED : VOLUMES_OF_PROJECT, &volumes);
+    for (size_t i = 0; rc == 0 && volumes && i < volumes->n_volumes; i++)
+        (void)volume_full_disk_warn(&c->client, volumes->volumes[i]);
     if (rc == 0 && volumes && volumes->n_volumes && !d->yes && !c->dry_run) rc = deletion_confirm(c, volumes);
     if (rc == 0 && !services.count) {
         options_announce_cluster(); /* The stack may be running in another one. */

@@ -2,18 +2,52 @@
  * conclave volume rm. */
 #include "cli/volume/remove.h"
 
+#include <stdio.h>
+#include <unistd.h>
+
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/err_cause.h"
 #include "cli/service/points/client.h"
 #include "cli/service/stack_client.h"
+#include "cli/term/confirm.h"
 #include "cli/term/interrupt.h"
 #include "cli/volume/unknown.h"
 
 #define POLL_MS    100
+#define STATUS_MS  2000
 #define REMOVAL_MS 30000 /* then the command leaves the removal to the agent */
 
 typedef Conclave__Catalog__VolumeChanged VolumeChanged;
+
+/* ---- full disks ---- */
+
+/* Only the leader has the agents' alarms. The result is false for a user who may not read them. */
+static bool disk_is_full(struct service_client *c, const VolumeRow *v) {
+    const Conclave__Admin__Status *status = NULL;
+    struct err ignored = {0};
+    char prefix[80];
+    if (*v->name == '/' || !v->reachable) return false;
+    if (api_read(&c->o, API(get_status, &status), STATUS_MS, &c->arena, &ignored)) return false;
+    uint64_t leader = status->leader ? status->leader->id : 0;
+    if (leader && leader != status->node &&
+        api_read(&c->o, API(get_status, &status, .master = leader), STATUS_MS, &c->arena, &ignored))
+        return false;
+    (void)snprintf(prefix, sizeof prefix, "agent %.63s ", v->machine);
+    for (size_t i = 0; i < status->n_alarms; i++) {
+        const Conclave__Admin__Alarm *alarm = status->alarms[i];
+        if (!strcmp(alarm->code, "AGENT_DISK_FULL") && !strncmp(alarm->text, prefix, strlen(prefix))) return true;
+    }
+    return false;
+}
+
+bool volume_full_disk_warn(struct service_client *c, const VolumeRow *v) {
+    if (!disk_is_full(c, v)) return false;
+    stack_report("warning: the disk of %s is full, so its trash is emptied within seconds; expect to lose the data "
+                 "of %s permanently",
+                 v->machine, v->name);
+    return true;
+}
 
 /* ---- volumes ---- */
 
@@ -78,7 +112,8 @@ static bool trash_report(struct service_client *c, const VolumeRow *v, uint64_t 
                      v->machine);
         return false;
     }
-    stack_report("%s stays in the trash for up to %s; to restore it, run: conclave volume restore %s%s --from %s%s",
+    stack_report("%s stays in the trash for up to %s, or until its disk runs low on space; to restore it, run: "
+                 "conclave volume restore %s%s --from %s%s",
                  v->name, time, v->name, role, id, v->current ? "" : " --as NAME");
     return true;
 }
@@ -86,12 +121,17 @@ static bool trash_report(struct service_client *c, const VolumeRow *v, uint64_t 
 int volume_remove(struct service_client *c, const VolumeRow *v, bool *ret_trashed) {
     const char *earlier = *v->name == '/' ? "" : trash_newest(c, v);
     VolumeChanged *changed = NULL;
+    bool was_full = disk_is_full(c, v);
     int rc = removal_run(c, v, false, &changed);
     if (rc < 0) return rc;
     if (!changed || *v->name == '/' || (rc == 0 && !v->reachable)) return 0;
     if (!changed->trash_ms)
         stack_report("note: %s does not go to the trash, because %s", v->name,
                      changed->no_trash ? changed->no_trash : "the masters run an older release");
+    else if (was_full)
+        stack_report("note: %s is unlikely to remain in the trash, because the disk of %s was full; see conclave "
+                     "volume history",
+                     v->name, v->machine);
     else if (trash_report(c, v, changed->trash_ms, earlier, rc == 0) && ret_trashed)
         *ret_trashed = true;
     return 0;
@@ -201,7 +241,7 @@ struct removal {
     struct service_client client;
     struct volume_query query;
     const char *point;
-    bool unknown, purge;
+    bool unknown, purge, yes;
 };
 
 static int operand_remove(struct removal *r) {
@@ -213,7 +253,11 @@ static int operand_remove(struct removal *r) {
     int rc = r->point ? point_find(c, &r->query, r->point, &point) : single_volume_find(c, &r->query, &volume);
     if (rc) return rc;
     CHECK(point || volume);
-    return point ? points_delete(c, &point, 1) : volume_remove(c, volume, NULL);
+    if (point) return points_delete(c, &point, 1);
+    bool asks = !r->yes && isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+    if (volume_full_disk_warn(c, volume) && asks && !confirm("Remove the volume anyway?"))
+        return err_set(&c->err, ERR_EXISTS, "%.80s was not removed: the deletion was canceled", volume->name);
+    return volume_remove(c, volume, NULL);
 }
 
 CLI_COMMAND("volume", "rm", volume_rm_main, "VOLUME [VOLUME...]", .help = "remove a volume that no service uses",
@@ -230,6 +274,7 @@ int volume_rm_main(int argc, char **argv) {
          .help = "permanently delete the volume and its local restore points, even if it is already in the trash"},
         {"point", FLAG_STRING, &r.point, 1, 64, false, "POINT", "with --purge, delete only this restore point"},
         {"unknown", FLAG_BOOL, &r.unknown, .help = "delete a replica that conclave volume ls --unknown lists"},
+        {"yes,y", FLAG_BOOL, &r.yes, .help = "do not ask for confirmation if the disk is too full for the trash"},
         {"force,f", FLAG_ABSENT,
          .help = "a volume cannot be deleted while a service uses it; remove the service first"},
         {0}};

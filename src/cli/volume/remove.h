@@ -5,6 +5,8 @@
 
 #include "cli/service/volume_find.h"
 
+/* Warns and returns true if the volume's machine is known to have a full disk, where the trash does not last. */
+bool volume_full_disk_warn(struct service_client *c, const VolumeRow *v);
 /* Waits for the removal, and prints the result and how to undo it. Sets *ret_trashed, which may be NULL, if the data
  * goes to the trash. ERR_EXISTS: the volume is in use. */
 int volume_remove(struct service_client *c, const VolumeRow *v, bool *ret_trashed);
