@@ -57,6 +57,22 @@ def test_a_service_that_has_taken_the_memory_can_be_restarted(site):
     site.machines[0].run("rm /run/fill/x")
 
 
+def test_the_connection_tracking_table(site):
+    """Only loopback traffic is tracked, so that the test can still reach the guest."""
+    setting = "net.netfilter.nf_conntrack_max"
+    site.machines[0].run("""modprobe -a nf_conntrack iptable_raw iptable_filter xt_CT xt_conntrack
+        iptables-legacy -t raw -A PREROUTING ! -i lo -j CT --notrack
+        iptables-legacy -t raw -A OUTPUT ! -o lo -j CT --notrack
+        iptables-legacy -A OUTPUT -m conntrack --ctstate NEW""")
+    before = limit(site, setting, 100)
+    hog(site, "flood", "server = socket.create_server(('127.0.0.1', 0), backlog=200)\n"
+                       "take(200, lambda: socket.create_connection(server.getsockname(), 2))")
+    await_alarm(site, "HOST_CONNTRACK_FULL", "connection tracking table", setting)
+    site.until("a dropped packet", lambda: "table full" in site.machines[0].run("dmesg"))
+    site.cli("down", "flood")
+    limit(site, setting, before)
+
+
 def test_the_neighbor_table(site):
     site.machines[0].run("ip link add unused type veth peer name unused2; ip link set unused up; "
                          "ip link set unused2 up; ip address add 10.250.0.1/24 dev unused")
