@@ -430,7 +430,8 @@ def test_a_pool_that_has_the_machines_themselves_is_named_and_cuts_none_off(host
     hosts.alarm("NETWORK_OVERLAP", f"a1 cannot run stacks because {cause}")
     assert "assign an unused range to the pool" in hosts.cli("doctor", status=None).stdout
     wait_until("a reason", PATIENCE, lambda: "different pool" in hosts.cli("why", "lost-one", status=None).stdout, 0.2)
-    assert not kernel_inventory(functools.partial(hosts.on, hosts.agents[0]))
+    run = functools.partial(hosts.on, hosts.agents[0])
+    wait_until("a1 is clean", PATIENCE, lambda: not kernel_inventory(run), 0.3)  # A launch briefly enables forwarding.
     hosts.down("lost")
     hosts.calm()
 
