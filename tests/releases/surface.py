@@ -206,7 +206,7 @@ class Probes:
         if cluster.status()["level"] >= 5:
             self.commands_add("volume ls --unknown", "volume rm --unknown nothing;agent accept-mount nothing /none")
             self.routes_add("unknown-replicas", "", "DELETE unknown-replicas/none {}")
-            self.routes_add("", "/mounts/accept", "POST mounts/accept {}")
+            self.routes_add("", "/mounts/accept", "POST mounts/accept?agent=AGENT&path=relative {}")
             self.restore_points_add()
             self.backups_add()
             self.drills_add()
