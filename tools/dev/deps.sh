@@ -49,7 +49,7 @@ packages_of() {
     mpi) echo mpich libmpich-dev ;;
     submitters) echo python3-pytest python3-venv iproute2 util-linux ;;
     shop) echo python3-pytest curl ;;
-    site_recovery) packages_of integration ;;
+    site_recovery | tutorial) packages_of integration ;;
     shop_data) echo python3-pytest python3-yaml ;;
     https_site | wagtail_site) echo python3-pytest openssl pebble buildah ;;
     failover) echo python3-pytest keepalived socat curl jq ;;

@@ -62,7 +62,7 @@ static bool is_mount_point(const char *path) {
 
 static unsigned directories_seen;
 
-/* Administrators mark bare mount points with empty files such as .keep or NOT_MOUNTED. */
+/* Administrators mark bare mount points with empty files such as .keep or not-mounted. */
 static bool is_marker(const char *name, const struct stat *st) {
     return S_ISREG(st->st_mode) && st->st_size == 0 && (*name == '.' || strcasestr(name, "mount"));
 }
