@@ -15,7 +15,8 @@ import { EventCard } from '../parts/events.js';
  *   message?: string, output?: string}} Attempt
  * @typedef {{cause: string, count: number, indices: string, left_out: number, examples?: Attempt[]}} Failure
  * @typedef {Brief & {array?: string, resources?: string, time_limit_ms?: number, retries?: number,
- *   max_running?: number, after?: {batch: number, condition: string}[], failures?: Failure[], lost?: Attempt[]}} Whole
+ *   max_running?: number, after?: {batch: number, condition: string}[], failures?: Failure[], lost?: Attempt[],
+ *   no_requeue?: boolean}} Whole
  */
 
 const RUNNING_SHOWN = 10;
