@@ -40,12 +40,12 @@ class Client:
     def look_up(self, count: int, *names: str) -> list[str]:
         return tool("nsenter", f"--net={self.network}", f"--root={self.root}", "/look_up", str(count), *names).split()
 
-    def ask(self, name: str, kind: int = A, tcp: bool = False) -> tuple[int, int]:
+    def ask(self, name: str, kind: int = A, tcp: bool = False, timeout: float = PATIENCE) -> tuple[int, int]:
         """Sends one query without retries, and returns the flags and the number of answers."""
         labels = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))
         query = struct.pack(">6H", 7, 0x100, 1, 0, 0, 0) + labels + struct.pack(">BHH", 0, kind, 1)
         with network_of(self.network), socket.socket(type=socket.SOCK_STREAM if tcp else socket.SOCK_DGRAM) as sock:
-            sock.settimeout(PATIENCE)
+            sock.settimeout(timeout)
             sock.connect(("127.0.0.11", 53))
             sock.send(struct.pack(">H", len(query)) * tcp + query)
             return struct.unpack_from(">2xH2xH", sock.recv(65535), 2 * tcp)
@@ -78,7 +78,7 @@ def other_server(hosts, client):
     host_uses(OTHER_SERVER)
     yield OTHER_SERVER, 53
     host_uses(OUTSIDE)
-    hosts.until("the first server", lambda: client.ask("a.example")[1] == 1)
+    hosts.until("the first server", lambda: client.ask("a.example", timeout=5)[1] == 1)
 
 
 def standbys(hosts) -> list[int]:
@@ -114,7 +114,7 @@ def firewall(hosts, rule: str):
 
 def await_new_name(hosts, client, stack: str) -> None:
     hosts.up(stack, STACK % "" + "\nnetworks: {default: {name: shop_default, external: true}}")
-    hosts.until("the new name", lambda: client.ask(f"tasks.{stack}-web")[1] == 1)
+    hosts.until("the new name", lambda: client.ask(f"tasks.{stack}-web", timeout=5)[1] == 1)
 
 
 def test_musl_never_believes_the_server_of_the_host(client):
@@ -188,7 +188,7 @@ def test_a_large_answer_arrives_over_tcp(hosts, client, other_server):
         for server in socketserver.UDPServer(other_server, Truncating), socketserver.TCPServer(other_server, Complete):
             threading.Thread(target=servers.enter_context(server).serve_forever, args=(0.05,), daemon=True).start()
             servers.callback(server.shutdown)
-        hosts.until("a truncated reply", lambda: client.ask("many.example")[0] & TRUNCATED)
+        hosts.until("a truncated reply", lambda: client.ask("many.example", timeout=5)[0] & TRUNCATED)
         assert client.ask("many.example", tcp=True)[1] == 300
 
 
@@ -213,4 +213,5 @@ def test_an_older_agent_gets_the_port_back(hosts, client, released):
     with agent_down(hosts, next_program=released):
         assert standbys(hosts)
     hosts.until("the standby has exited", lambda: not standbys(hosts))
-    hosts.until("the older agent answers", lambda: client.ask("tasks.web")[1] == 1)
+    # A query is lost if it arrives while the port changes hands.
+    hosts.until("the older agent answers", lambda: client.ask("tasks.web", timeout=1)[1] == 1)
