@@ -9,4 +9,6 @@ if [ -z "${CONCLAVE_BIN:-}" ]; then
     build_preset dev
     export CONCLAVE_BIN=$CONCLAVE_TOP/build/dev/conclave
 fi
-PYTHONPATH=$CONCLAVE_TOP/tests/lib exec bash tools/dev/fixed_path.sh python3 -B tests/page/readme_images.py docs/images
+# The cluster's cleanup finds its tasks by a path that other tests also use, so it must not see their processes.
+PYTHONPATH=$CONCLAVE_TOP/tests/lib exec bash tools/dev/fixed_path.sh unshare --pid --fork --mount-proc --kill-child \
+    timeout 600 python3 -B tests/page/readme_images.py docs/images
