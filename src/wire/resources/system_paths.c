@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-/* These belong to the system with all that lies below them. */
+/* These directories and everything under them belong to the system. */
 static const char system_trees[] =
     "/bin:/boot:/dev:/lib:/lib32:/lib64:/proc:/sbin:/sys:/etc/pki:/etc/ssl/certs:/etc/systemd:/etc/udev:"
     "/run/containerd:/run/dbus:/run/lock:/run/log:/run/systemd:/run/udev:/run/user:/tmp/.X11-unix:"
