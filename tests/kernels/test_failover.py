@@ -148,6 +148,8 @@ class Shop:
 @pytest.fixture(scope="module")
 def shop(tmp_path_factory):
     stage = Stage(tmp_path_factory.mktemp("failover") / "site")
+    for index, machine in enumerate(stage.site.machines):
+        machine.pin(index)
     with running(stage.site):
         it = Shop(stage)
         yield it

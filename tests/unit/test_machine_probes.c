@@ -101,6 +101,21 @@ static void a_machine_that_answers_no_probe_is_down_after_five_seconds(void **st
     assert_int_equal(fake.proposed, 1);
 }
 
+static void an_outage_of_three_seconds_makes_no_machine_suspect(void **state) {
+    struct bed *b = *state;
+    uint32_t agent = lead(b, FAILOVER);
+    while (!probe.count)
+        run(b, TICK_MS, &timed_out);
+    for (unsigned ms = 0; ms < LONG_MS; ms += TICK_MS) {
+        run(b, TICK_MS, ms % 4000 < 2900 ? &timed_out : &accepted);
+        assert_false(machine_is_suspect(b->agents, agent));
+    }
+    while (!machine_is_suspect(b->agents, agent) && !fake.proposed)
+        run(b, TICK_MS, &timed_out);
+    assert_false(machine_is_down(b->agents, agent));
+    assert_int_equal(fake.proposed, 0);
+}
+
 static void any_answer_of_the_kernel_keeps_the_usual_timers(void **state) {
     const struct probe_answer *answers[] = {&accepted, &refused, &unsent};
     (void)lead(*state, FAILOVER);
@@ -180,6 +195,7 @@ static void only_copies_with_failover_and_no_timer_of_their_own_are_marked(void 
 int main(void) {
     const struct CMUnitTest tests[] = {
         RIG_TEST(a_machine_that_answers_no_probe_is_down_after_five_seconds),
+        RIG_TEST(an_outage_of_three_seconds_makes_no_machine_suspect),
         RIG_TEST(any_answer_of_the_kernel_keeps_the_usual_timers),
         RIG_TEST(an_answer_to_a_follower_counts),
         RIG_TEST(a_follower_probes_for_its_leader_and_reports_only_answers),

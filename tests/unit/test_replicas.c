@@ -23,7 +23,8 @@
 #define STEP(v, name) RIG_DO(&rig, replica_step, .volume = (v)->number, .epoch = (v)->epoch, .what = REPLICA_STEP(name))
 
 static struct rig rig;
-static uint32_t dead; /* an agent that nobody hears */
+static uint32_t dead;                 /* an agent that nobody hears */
+static struct agent_sides dead_sides; /* what the leader knows of it */
 static uint64_t rooms[AGENTS + 1];
 static bool stalls; /* no secondary catches up */
 
@@ -75,7 +76,7 @@ static struct agent_sides sides_of(void *ctx, const struct agent *on) {
     struct agent_sides ret = {
         .reported = true, .reports = reports[on->number], .room = rooms[on->number], .address = on->number};
     (void)ctx;
-    if (on->number == dead) return (struct agent_sides){.unheard_ms = REPLICA_UNHEARD_MS};
+    if (on->number == dead) return dead_sides;
     for (const struct volume *v = NULL; (v = state_replicated_after(rig.w.state, v));)
         if (volume_has_side_on(v, on)) report_make(v, on, &reports[on->number][ret.count++]);
     return ret;
@@ -131,6 +132,7 @@ static void capabilities_tell(uint64_t capabilities) {
 static int set_up(void **unused) {
     (void)unused;
     dead = stalls = false;
+    dead_sides = (struct agent_sides){.unheard_ms = REPLICA_UNHEARD_MS};
     for (uint32_t n = 1; n <= AGENTS; n++)
         rooms[n] = MEGABYTES(4096);
     rig_open(&rig, AGENTS, (struct make_amount){.cpus = 4, .mem = 4000});
@@ -155,6 +157,18 @@ static void the_copy_starts_on_the_secondary_when_its_machine_dies(void **unused
     kill_machine(old);
     assert_true(copy()->agent == next && copy()->state == TASK_RUNNING && lost->state == TASK_LOST);
     assert_true(secondary_of("rows") == old && !volume("rows")->secondary_current);
+}
+
+static void unanswered_probes_end_the_wait_for_the_primarys_agent(void **unused) {
+    (void)unused;
+    serve(ROWS("64M"));
+    uint32_t old = primary_of("rows"), next = secondary_of("rows");
+    dead_sides.unheard_ms = REPLICA_UNHEARD_MS - 1;
+    kill_machine(old);
+    assert_int_equal(primary_of("rows"), old);
+    dead_sides.machine_suspect = true;
+    run(250);
+    assert_int_equal(primary_of("rows"), next);
 }
 
 static void a_stale_secondary_is_never_promoted(void **unused) {
@@ -670,6 +684,7 @@ static void a_volume_in_use_is_not_repaired(void **unused) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         RIGGED(the_copy_starts_on_the_secondary_when_its_machine_dies),
+        RIGGED(unanswered_probes_end_the_wait_for_the_primarys_agent),
         RIGGED(a_stale_secondary_is_never_promoted),
         RIGGED(an_operator_may_choose_it_only_when_the_primary_is_away),
         RIGGED(volumes_of_one_copy_fail_over_together),

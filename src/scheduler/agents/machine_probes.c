@@ -185,7 +185,15 @@ void machine_probes_restart(struct agents *a, uint32_t agent) {
     if (w) w->since_ms = 0;
 }
 
-bool machine_is_down(const struct agents *a, uint32_t agent) {
+static bool is_unanswered_for(const struct agents *a, uint32_t agent, uint64_t ms) {
     const struct watch *w = agents_link_here(a, agent) ? NULL : watch_find(a, agent);
-    return w && w->since_ms && a->listening.now_ms >= w->since_ms + MACHINE_DOWN_MS;
+    return w && w->since_ms && a->listening.now_ms >= w->since_ms + ms;
+}
+
+bool machine_is_down(const struct agents *a, uint32_t agent) {
+    return is_unanswered_for(a, agent, MACHINE_DOWN_MS);
+}
+
+bool machine_is_suspect(const struct agents *a, uint32_t agent) {
+    return is_unanswered_for(a, agent, MACHINE_SUSPECT_MS);
 }

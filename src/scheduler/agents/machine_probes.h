@@ -13,6 +13,7 @@
 
 #define MACHINE_PROBE_MARK 5    /* the first byte of a MachineProbe note; no protobuf message starts with it */
 #define MACHINE_DOWN_MS    5000 /* longer than a switch takes to recover from a short outage */
+#define MACHINE_SUSPECT_MS 4000 /* the fourth probe, which a network outage of 3 s cannot reach, has had its time */
 #define MACHINE_NOTICE_MS  2000 /* at most, from a power cut to the first probe, in a cluster of up to 2,000 agents */
 #define MACHINES_PROBED    256  /* at a time; the copies of other machines wait for the usual timers */
 
@@ -35,6 +36,8 @@ void machine_probes_tick(struct agents *a);
 /* Restarts the time after which the machine is down. */
 void machine_probes_restart(struct agents *a, uint32_t agent);
 bool machine_is_down(const struct agents *a, uint32_t agent);
+/* The same after MACHINE_SUSPECT_MS. That is enough only if another machine has lost contact with this one too. */
+bool machine_is_suspect(const struct agents *a, uint32_t agent);
 /* Takes a MachineProbe note without its first byte. */
 void machine_probes_note_take(struct agents *a, uint64_t master, const uint8_t *data, size_t len);
 

@@ -60,7 +60,8 @@ static struct agent_sides sides_of(void *ctx, const struct agent *agent) {
     const struct agent_link *l = soft->here;
     if (!l)
         return (struct agent_sides){.unheard_ms = a->listening.now_ms - agents_away_since(a, soft),
-                                    .timed_out = soft->timed_out};
+                                    .timed_out = soft->timed_out,
+                                    .machine_suspect = machine_is_suspect(a, agent->number)};
     /* A blocked agent answers pings, but its reports are stale and it follows no order. */
     const struct agent_condition *c = l->condition;
     if (c && c->blocked_ms)

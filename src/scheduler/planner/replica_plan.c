@@ -101,7 +101,7 @@ static bool ask_plan(const struct volume_status *vs, struct replica_plan *ret) {
 /* Returns why the secondary should take over, or NULL. Its report is of this epoch. */
 static const char *swap_cause(const struct volume_status *vs) {
     const struct replica_report *p = vs->primary.now, *s = vs->secondary.now;
-    bool unheard = vs->primary.all.unheard_ms >= REPLICA_UNHEARD_MS;
+    bool unheard = vs->primary.all.unheard_ms >= REPLICA_UNHEARD_MS || vs->primary.all.machine_suspect;
     if (!vs->primary.agent || agent_given_up(vs->primary.agent)) return "the primary's machine was marked as gone";
     if (unheard && !s->connected) return "neither the masters nor the secondary can reach the primary";
     if (vs->primary.evidence.probe == PROBE_HUNG) return "the primary's disk is hung";

@@ -7,11 +7,12 @@
 
 #include "scheduler/state/volumes/replicas.h"
 
-struct agent_sides {     /* what the leader knows of one agent */
-    bool reported;       /* it has a link, and has sent its list on that */
-    uint64_t unheard_ms; /* for so long no master has heard it; 0 while it has a link */
-    bool timed_out;      /* it has stopped responding, rather than closed its link */
-    uint64_t steady_ms;  /* since its list has last changed */
+struct agent_sides {      /* what the leader knows of one agent */
+    bool reported;        /* it has a link, and has sent its list on that */
+    uint64_t unheard_ms;  /* for so long no master has heard it; 0 while it has a link */
+    bool timed_out;       /* it has stopped responding, rather than closed its link */
+    bool machine_suspect; /* its kernel has not answered any master for several seconds either */
+    uint64_t steady_ms;   /* since its list has last changed */
     const struct replica_report *reports;
     size_t count;
     const uint8_t *discarded; /* the mark of an unknown replica that an operator has removed, or NULL */
