@@ -10,6 +10,7 @@ enum log_item_kind {
     ITEM_COMMAND = 'C',  /* the code of its outcome (1 byte), and the command; it is the next entry */
     ITEM_HASH = 'H',     /* the state's hash now, as 32 hexadecimal digits */
     ITEM_SNAPSHOT = 'S', /* the state's canonical snapshot now */
+    ITEM_RESTORE = 'R',  /* an operator restores the cluster, and the history continues from this snapshot */
 };
 
 #define ITEM_HEADER_BYTES 5

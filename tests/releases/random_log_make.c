@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Writes a random log (random_log.h) to the standard output. keep_random_log.sh compiles it with a release's source. */
+ * Writes a random log (random_log.h) to the standard output. keep_random_log.sh compiles it with a release's source.
+ * With --newest-level, it writes only the histories of the newest feature level. */
 #include <stdio.h>
 #include <string.h>
 
@@ -422,6 +423,83 @@ static struct made upgrade_from_level_3(struct draw *draw, const struct state *s
 }
 #endif
 
+#if STATE_LEVEL_MAX >= 5
+#include "backup_random.h"
+#include "drill_random.h"
+#include "point_random.h"
+#include "scheduler/state/points/lost_volumes.h"
+#include "scheduler/state/backups/backups.h"
+
+/* Sets the level 5 fields of settings, roles and masters that the generators leave out. */
+static struct made cluster_with_level_5_keys(struct draw *draw, const struct state *state) {
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    Conclave__Log__RoleTerms terms = CONCLAVE__LOG__ROLE_TERMS__INIT, *roles = &terms;
+    char *address = (char *)"10.0.0.1:5060";
+    if (!state_leader(state)->index || below(draw->ctx, 32)) return drill_random(draw, state);
+    const uint32_t kind = below(draw->ctx, 5), choice = below(draw->ctx, 3);
+    switch (kind) {
+    case 0:
+        config.has_webhook_grouping = config.has_trash_keep_ms = true;
+        config.webhook_grouping = choice % 2;
+        config.trash_keep_ms = UINT64_C(60000) * choice;
+        return make_config(&config);
+    case 1:
+        terms.role = (char *)"a";
+        terms.has_cpu_binding = true;
+        terms.cpu_binding = choice != 0;
+        return MAKE(role_set, .roles = &roles, .n_roles = 1);
+    case 2:
+        return MAKE(voter_goal, .voters = 3, .masters = 4, .spread = choice, .standby = choice);
+    case 3:
+        return MAKE(member_pin, .id = 1, .pinned = choice != 0, .peer = address, .http = address, .link = address,
+                    .has_voters = true, .voters = 3);
+    default:
+        return MAKE(member_replace, .id = 1, .step = CONCLAVE__LOG__MEMBER_REPLACE__STEP__BEGIN, .peer = address,
+                    .http = address, .link = address, .has_healthy = true, .healthy = true);
+    }
+}
+
+/* Loses the machines of volumes that have a backup, and recovers those volumes. The cluster is restored halfway. */
+static struct made backups_with_recoveries(struct draw *draw, const struct state *state) {
+    const struct volume *volume = state_volume_next(state, 0);
+    const struct agent *home = state_agent_next(state, below(draw->ctx, 8));
+    while (volume && !(volume_current(volume) && volume_backup(state, volume)))
+        volume = state_volume_next(state, volume->number);
+    if (!volume || !home || below(draw->ctx, 32)) return backup_random(draw, state);
+    if (!volume_is_lost(state, NULL, volume)) return make_gone(volume_agent(state, volume)->number);
+    uint64_t number = volume->number, point = volume_backup(state, volume)->id;
+    return MAKE(volume_recover, .job = state_applied_index(state) + 1, .agent = home->number, .volumes = &number,
+                .n_volumes = 1, .points = &point, .n_points = 1);
+}
+
+/* Withdraws secrets that a deployment has staged, before other commands replace them. */
+static struct made stacks_with_staged_secrets(struct draw *draw, const struct state *state) {
+    const struct secret *secret = state_secret(state, "*", "a", 0);
+    if (!secret || !secret->ticket || below(draw->ctx, 2)) return stack_random(draw, state);
+    return MAKE(secret_remove, .role = (char *)"*", .name = (char *)"a", .has_ticket = true, .ticket = secret->ticket);
+}
+
+/* Adds the progress of growth and of conversions. */
+static struct made replicas_with_growth(struct draw *draw, const struct state *state) {
+    const struct volume *volume = state_replicated_after(state, NULL);
+    if (!volume || below(draw->ctx, 16)) return replicas_with_repairs(draw, state);
+    const uint32_t wait = below(draw->ctx, GROWTH_OLD_AGENT + 1);
+    return MAKE(replica_step, .volume = volume->number, .epoch = volume->epoch, .what = REPLICA_STEP(PROGRESS),
+                .has_usable_size = true, .usable_size = 60u << 20, .has_converted_bytes = true,
+                .converted_bytes = state_applied_index(state), .has_growth_wait = true, .growth_wait = wait);
+}
+
+/* Records that were stored at level 4 meet the rules of level 5. */
+static struct made upgrade_from_level_4(struct draw *draw, const struct state *state) {
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    config.has_level = true;
+    config.level = state_leader(state)->index ? 5 : 4;
+    if (!state_leader(state)->index) return make_leader_seeded(1, "0123456789abcdef", &config);
+    if (state_config(state)->level == 4 && state_applied_index(state) >= RAISE_INDEX) return make_config(&config);
+    return point_random(draw, state);
+}
+#endif
+
 /* Most histories are short, because in a long one all agents are given up sooner or later. */
 static const struct subject {
     struct made (*next)(struct draw *draw, const struct state *state);
@@ -452,13 +530,25 @@ static const struct subject {
     {upgrade_from_level_3, 3, 3000},
     {command_random, 2, 2000},
 #endif
+#if STATE_LEVEL_MAX >= 5
+    {backup_random, 3, 3000},
+    {backups_with_recoveries, 5, 3000},
+    {cluster_with_level_5_keys, 2, 2000},
+    {stacks_with_staged_secrets, 1, 3000},
+    {replicas_with_growth, 2, 2000},
+    {upgrade_from_level_4, 1, 3000},
+    {batch_random, 4, 1000},
+#endif
 };
 
-static void snapshot_put(const struct state *state) {
+#define SUBJECTS        (sizeof subjects / sizeof *subjects)
+#define NEWEST_SUBJECTS 7 /* The last ones, which must cover the newest level on their own. */
+
+static void snapshot_put(enum log_item_kind kind, const struct state *state) {
     struct buf bytes;
     buf_init(&bytes, 64u << 20);
     CHECK(state_snapshot(state, &bytes) == 0);
-    item_put(ITEM_SNAPSHOT, bytes.data, bytes.len);
+    item_put(kind, bytes.data, bytes.len);
     buf_done(&bytes);
 }
 
@@ -479,17 +569,26 @@ static void history_put(const struct subject *subject, uint64_t seed) {
         CHECK(putchar((int)outcome.code) != EOF && fwrite(made.data, 1, made.len, stdout) == made.len);
         hash128_hex(state_hash(state), hash);
         if (index % HASH_EVERY == 0) item_put(ITEM_HASH, hash, 32);
-        if (index % SNAPSHOT_EVERY == 0 || index == subject->commands) snapshot_put(state);
+        if (index % SNAPSHOT_EVERY == 0 || index == subject->commands) snapshot_put(ITEM_SNAPSHOT, state);
+#if STATE_LEVEL_MAX >= 5
+        if (subject->next == backups_with_recoveries && index == subject->commands / 2) {
+            state_begin_incarnation(state, state_incarnation(state) + 1, index);
+            snapshot_put(ITEM_RESTORE, state);
+        }
+#endif
     }
     effects_done(&effects);
     state_free(state);
 }
 
-int main(void) {
+int main(int argc, char **argv) {
+    const bool newest_only = argc > 1 && !strcmp(argv[1], "--newest-level");
     uint64_t seed = 0;
-    for (size_t i = 0; i < sizeof subjects / sizeof *subjects; i++)
-        for (unsigned history = 0; history < subjects[i].histories; history++)
-            history_put(&subjects[i], ++seed);
+    for (size_t i = 0; i < SUBJECTS; i++)
+        for (unsigned history = 0; history < subjects[i].histories; history++) {
+            seed++; /* A history is the same with and without the option. */
+            if (!newest_only || i >= SUBJECTS - NEWEST_SUBJECTS) history_put(&subjects[i], seed);
+        }
     make_done();
     return fflush(stdout) != 0;
 }

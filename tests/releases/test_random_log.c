@@ -15,10 +15,11 @@
 #include "scheduler/state/volumes/replicas.h"
 #include "state_world.h"
 
-/* The rows of releases.tsv. */
+/* The rows of releases.tsv and candidate.tsv. */
 static struct release {
     const char *commit;
     unsigned level, commands, snapshots;
+    bool candidate; /* its log has only the histories of its own level */
 } releases[] = {RELEASES};
 
 /* The level of each command. */
@@ -36,7 +37,7 @@ static const struct added_field {
 
 /* The last kind of record that each released level has. */
 static const unsigned last_record[] = {
-    [1] = RECORD_END, [2] = RECORD_BATCH_NOTE, [3] = RECORD_NOTICE, [4] = RECORD_PULLED_TAG};
+    [1] = RECORD_END, [2] = RECORD_BATCH_NOTE, [3] = RECORD_NOTICE, [4] = RECORD_PULLED_TAG, [5] = RECORD_DRILL};
 
 struct reading {
     struct world world;
@@ -77,6 +78,13 @@ static void accepted_fields_note(struct reading *r, const ProtobufCMessage *mess
     }
 }
 
+static void accepted_note(struct reading *r, const struct command *command) {
+    r->accepted[command->type] = true;
+    if (command->need.level >= 3) accepted_fields_note(r, &command->message->base);
+    if (command->message->replica_step)
+        r->failed_back |= replica_step_fails_back(r->world.state, command->message->replica_step);
+}
+
 static void command_take(struct reading *r, uint8_t *data, size_t len) {
     struct world *w = &r->world;
     if (world_try(w, (struct made){data + 1, len - 1})) fail_msg(WHERE "%s", WHERE_OF(r), w->err.text);
@@ -84,13 +92,11 @@ static void command_take(struct reading *r, uint8_t *data, size_t len) {
         fail_msg(WHERE "the outcome is %d (%s), and was %d in the release", WHERE_OF(r), w->outcome->code,
                  w->outcome->reason, data[0]);
     r->commands++;
-    if (data[0] != OUTCOME_OK) return;
+    if (data[0] != OUTCOME_OK && data[0] != OUTCOME_NO_CHANGE) return;
     const struct command *command;
     assert_int_equal(command_batch_add(r->decoder, data + 1, len - 1, &command, &w->err), 0);
-    r->accepted[command->type] = true;
-    if (command->need.level >= 3) accepted_fields_note(r, &command->message->base);
-    if (command->message->replica_step)
-        r->failed_back |= replica_step_fails_back(w->state, command->message->replica_step);
+    /* A request record only stores its idempotency key, so its outcome is always "no change". */
+    if (data[0] == OUTCOME_OK || command->type == COMMAND_request_record) accepted_note(r, command);
     command_batch_clear(r->decoder);
 }
 
@@ -161,23 +167,29 @@ static void item_take(struct reading *r, enum log_item_kind kind, uint8_t *data,
     case ITEM_SNAPSHOT:
         snapshot_take(r, data, len);
         return;
+    case ITEM_RESTORE:
+        if (state_restore(r->world.state, data, len, &r->world.err))
+            fail_msg(WHERE "%s", WHERE_OF(r), r->world.err.text);
+        return;
     }
     fail_msg("an item of kind %d", kind);
 }
 
 /* A level above 1 is guarded only if the log has an accepted command of each type that the level has added.
  * From level 3 on, the same applies to each added field. */
-static void coverage_check(const struct reading *r, unsigned level) {
+static void coverage_check(const struct reading *r, const struct release *release) {
+    const unsigned level = release->level, lowest = release->candidate ? level : 2;
     assert_true(r->with_volumes > 100 && r->with_drained > 100 && r->with_unreachable > 100);
     for (unsigned type = 0; type < COMMAND_TYPES; type++)
-        if (command_levels[type] > 1 && command_levels[type] <= level && !r->accepted[type])
+        if (command_levels[type] >= lowest && command_levels[type] <= level && !r->accepted[type])
             fail_msg("the log has no %s that was accepted", command_name((enum command_type)type));
     for (size_t i = 0; i < ADDED_FIELDS; i++)
-        if (added_fields[i].level >= 3 && added_fields[i].level <= level && !r->field_accepted[i])
+        if (added_fields[i].level >= 3 && added_fields[i].level >= lowest && added_fields[i].level <= level &&
+            !r->field_accepted[i])
             fail_msg("no accepted command sets field %u of %s", added_fields[i].number, added_fields[i].type->name);
-    if (level >= 4) assert_true(r->displaced && r->failed_back);
+    if (level >= 4 && lowest <= 4) assert_true(r->displaced && r->failed_back);
     assert_true(level < sizeof last_record / sizeof *last_record);
-    for (unsigned kind = RECORD_VOLUME; kind <= last_record[level]; kind++)
+    for (unsigned kind = last_record[lowest - 1] + 1; kind <= last_record[level]; kind++)
         if (!r->stored[kind]) fail_msg("no snapshot of the log has a record of the kind %u", kind);
 }
 
@@ -205,7 +217,7 @@ static void the_log_of_a_release_gives_the_same_outcomes_hashes_and_snapshots(vo
     assert_int_equal(r.commands, release->commands);
     assert_int_equal(r.hashes, release->commands / HASH_EVERY);
     assert_int_equal(r.snapshots, release->snapshots);
-    coverage_check(&r, release->level);
+    coverage_check(&r, release);
 }
 
 /* The end record is the snapshot's last. Appends the field that names a kind of hash, and changes the hash. */
