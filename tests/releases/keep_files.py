@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """keep_files.py COMMIT: makes kept/COMMIT-files.tar.xz with the real program of that release. Run it once, when a commit is released.
+With the version in candidate.tsv in place of COMMIT, it uses the program that CONCLAVE_BIN names.
 
 The archive has a master's directory (m1), an agent's (a1), a backup, an export, and in `told.json` what the release itself reads in
-them, and what it answered while it ran. `shop`, `depot` and `yard.json` define stacks, and `admin.token` opens that cluster. stored_files.py is the
-test. Needs root."""
+them, and what it answered while it ran. `shop`, `depot`, `yard.json` and `vault.json` define stacks, and `admin.token` opens that
+cluster. `offsite` is its backup target, which `recovery.key` opens. stored_files.py is the test. Needs root."""
 import json
 import os
 import pathlib
@@ -18,6 +19,7 @@ from scene import HERE, ask, enclose_with_bridges, fill, finish  # it sets the p
 
 import releases
 from cluster import BINARY, wait_until
+from scene_level_5 import backup_make, fast_restic_use
 from scheduler_api import labels, subscribe_and_leave
 from secured import SecuredCluster
 
@@ -34,6 +36,15 @@ QUESTIONS = ["inspect shop-till", "inspect shop-front", "inspect team-app", "sec
              "maintenance ls", "batch tasks sums", "batch tasks later"]
 QUESTIONS_LEVEL_3 = ["inspect yard-keeper", "batch tasks sealed"]
 QUESTIONS_LEVEL_4 = ["inspect depot-clerk", "stack history depot"]
+QUESTIONS_LEVEL_5 = ["inspect vault-teller", "stack history vault", "batch tasks once"]
+# The files that the scene of each level leaves beside the directories.
+SCENE_FILES = {"shop": 2, "yard.json": 3, "depot": 4, "vault.json": 5, "offsite": 5, "recovery.key": 5}
+
+
+def candidates() -> list:
+    """The version that is about to be released, as a list of at most one."""
+    rows = [line.split("\t") for line in (HERE / "candidate.tsv").read_text().splitlines() if not line.startswith("#")]
+    return [releases.Release(name, version, int(level)) for name, version, level, *_ in rows]
 
 
 def reading(where: pathlib.Path, line: str):
@@ -55,21 +66,33 @@ def archive_grow(cluster: SecuredCluster) -> None:
     wait_until("an archive", 300, grown)
 
 
+def incidents_await(cluster: SecuredCluster) -> list:
+    """The service `huge` fits on no machine, which becomes an incident."""
+    return wait_until("an incident", 300, lambda: ask(cluster, "incidents"), pause=1)
+
+
 def files_make(cluster: SecuredCluster) -> dict:
     where, master, agent = cluster.where, cluster.masters[0], cluster.agents[0]
     master.arguments += ["--segment-mb", "1", "--snapshot-mb", "1"]
     cluster.hold_ca_key()
+    fast_restic_use(cluster)
     cluster.start()
     cluster.ready()
     fill(cluster, lease="10s")      # A cluster that opens these files on another machine waits for the lease to expire.
     cluster.must("log", "export", str(where / "export"))
+    level = cluster.status()["level"]
+    if level >= 5:
+        backup_make(cluster)
     archive_grow(cluster)
     cluster.must("snapshot", "save", str(where / "backup"))
     cluster.must("scale", "web", "3")
-    level = cluster.status()["level"]
     questions = QUESTIONS + (QUESTIONS_LEVEL_3 if level >= 3 else []) + (QUESTIONS_LEVEL_4 if level >= 4 else [])
+    questions += QUESTIONS_LEVEL_5 if level >= 5 else []
     told = {"cluster_id": cluster.cluster_id, "agent_id": ask(cluster, "agent", "ls")[0]["id"],
             "answers": {line: ask(cluster, *line.split()) for line in questions}}
+    if level >= 5:
+        told["incidents"] = incidents_await(cluster)
+        told["backups"] = ask(cluster, "backup", "ls")["backups"]
     for node in master, agent:
         node.kill(15)
         node.reap()
@@ -79,7 +102,7 @@ def files_make(cluster: SecuredCluster) -> dict:
 
 def portable(where: pathlib.Path, entry: tarfile.TarInfo):
     """Leaves out what names this machine, and what has no content. A volume keeps the attribute by which its agent knows it."""
-    if entry.name in ("a1/meta/machine", "a1/meta/groups", "a1/meta/resolv.conf") or "spare-" in entry.name:
+    if entry.name in ("a1/meta/machine", "a1/meta/groups", "a1/meta/mounts", "a1/meta/resolv.conf") or "spare-" in entry.name:
         return None
     if entry.isdir() and STAMP in os.listxattr(where / entry.name):
         entry.pax_headers[STAMP] = os.getxattr(where / entry.name, STAMP).hex()
@@ -87,11 +110,12 @@ def portable(where: pathlib.Path, entry: tarfile.TarInfo):
 
 
 def main() -> int:
-    commit, _, level = releases.guarded(sys.argv[1])
-    if BINARY != releases.program(commit):
+    candidate = next((one for one in candidates() if one.commit == sys.argv[1]), None)
+    commit, _, level = candidate or releases.guarded(sys.argv[1])
+    if not candidate and BINARY != releases.program(commit):
         os.execve(sys.executable, [sys.executable, *sys.argv], {**os.environ, "CONCLAVE_BIN": releases.program(commit)})
     enclose_with_bridges()
-    stacks = [name for name, since in (("shop", 2), ("yard.json", 3), ("depot", 4)) if level >= since]
+    scene_files = [name for name, since in SCENE_FILES.items() if level >= since]
     with tempfile.TemporaryDirectory(dir="/var/tmp", prefix="kept-") as work:
         cluster = SecuredCluster(pathlib.Path(work) / "c", masters=1, agents=1, net=NET)
         try:
@@ -99,7 +123,7 @@ def main() -> int:
             (cluster.where / "admin.token").write_text(cluster.admin)
             (cluster.where / "admin.token").chmod(0o600)
             with tarfile.open(HERE / "kept" / f"{commit}-files.tar.xz", "w:xz", preset=9) as kept:
-                for name in "m1", "a1", "backup", "export", "admin.token", "told.json", *stacks:
+                for name in "m1", "a1", "backup", "export", "admin.token", "told.json", *scene_files:
                     kept.add(cluster.where / name, name, filter=lambda entry: portable(cluster.where, entry))
         finally:
             finish(cluster, 0)

@@ -14,6 +14,7 @@ from images import private_run_directory  # noqa: E402
 from scene_level_2 import level_2_fill  # noqa: E402
 from scene_level_3 import LONG_LEASE, level_3_fill  # noqa: E402
 from scene_level_4 import level_4_fill  # noqa: E402
+from scene_level_5 import level_5_fill  # noqa: E402
 from secured import SecuredCluster  # noqa: E402
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -34,12 +35,14 @@ def tasks(cluster: SecuredCluster, state: str = "TASK_RUNNING") -> list:
     return [task for task in ask(cluster, "task", "ls", "--all", "--limit", "100000") if task["state"] == state]
 
 
-def services_start(cluster: SecuredCluster) -> None:
+def services_start(cluster: SecuredCluster, while_healthy=None) -> None:
     cluster.must("run", "--name", "web", "--wait", "60s", "--count", "2", "-p", "http", "-e", "COLOUR=red", "--label", "tier=front",
                  "--health-cmd", "true", "--health-interval", "200ms", "--drain", "0s", "--set", "deploy.update_config.monitor=0s",
                  f"env; {SLEEP}")
     cluster.must("update", "web", "--wait", "60s", "-e", "COLOUR=blue")
     cluster.must("run", "--name", "db", "--wait", "60s", "-v", "data:/mnt", f"echo row >>/mnt/rows; cat /mnt/rows; {SLEEP}")
+    if while_healthy:
+        while_healthy(cluster)
     cluster.must("run", "--name", "huge", "-d", "--cpus", "1000", SLEEP)
     cluster.must("job", "run", "--name", "nightly", "--cron", "0 3 29 2 *", "--zone", "UTC", "env")
     cluster.must("job", "run", "nightly")
@@ -67,17 +70,20 @@ def framework_start(cluster: SecuredCluster) -> Framework:
     return framework
 
 
-def fill(cluster: SecuredCluster, lease: str = LONG_LEASE) -> Framework:
+def fill(cluster: SecuredCluster, lease: str = LONG_LEASE, while_healthy=None) -> Framework:
+    """Calls `while_healthy` with the cluster before it deploys a service that fits on no machine."""
     cluster.must("user", "add", "ada", "view", "run * as nobody", "--expires", "3650d")
     cluster.must("join-token", "create", "--agent")
     cluster.must("config", "set", "history_tasks", "5000")
-    services_start(cluster)
+    services_start(cluster, while_healthy)
     if cluster.status()["level"] >= 2:
         level_2_fill(cluster)
     if cluster.status()["level"] >= 3:
         level_3_fill(cluster, lease)
     if cluster.status()["level"] >= 4:
         level_4_fill(cluster)
+    if cluster.status()["level"] >= 5:
+        level_5_fill(cluster)
     return framework_start(cluster)
 
 

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """What the real program of each release stored (keep_files.py) opens today with the same records and hashes, and a cluster runs on it.
-The same files with the number of a later version are named as such, and never called damaged. Needs root."""
+The same files with the number of a later version are named as such, and never called damaged. Arguments select releases.
+Needs root."""
 import json
 import os
 import re
@@ -17,10 +18,12 @@ import releases
 from certificates import Certificates
 from claims import check, equal, need_root, run
 from cluster import BINARY, wait_until
-from keep_files import NET, STAMP, reading
+from keep_files import NET, STAMP, candidates, reading
+from offsite_restore import master_restore
 from scene_level_2 import LINES, greetings, stack_file
 from scene_level_3 import level_3_use
 from scene_level_4 import level_4_use
+from scene_level_5 import notes, points_restore, recovery_key_file, settings_check, target_mount
 from secured import SecuredCluster, run_directory
 
 
@@ -65,6 +68,7 @@ class Stored:
     """The claims about every release."""
 
     _SERVICES = ["db", "huge", "nightly", "web"]
+    _LAST_CLAIMS = []       # These replace the cluster that the others use.
 
     def __init__(self, cluster: SecuredCluster, release: releases.Release, others: list):
         self._cluster, self._where, self._release, self._others = cluster, cluster.where, release, others
@@ -231,14 +235,68 @@ class StoredAtLevel4(StoredAtLevel3):
         level_4_use(self._cluster)
 
 
-BY_LEVEL = {1: Stored, 2: StoredAtLevel2, 3: StoredAtLevel3, 4: StoredAtLevel4}
+class StoredAtLevel5(StoredAtLevel4):
+    """The further claims about a release whose scene has what level 5 added."""
+
+    _SERVICES = [*StoredAtLevel4._SERVICES, "vault-teller"]
+    _LAST_CLAIMS = ["the_off_site_backup_restores_the_cluster_state", "the_off_site_backup_restores_the_volumes_and_the_image"]
+
+    def a_master_starts_on_the_directory_with_the_same_hash(self) -> None:
+        target_mount(self._cluster)
+        super().a_master_starts_on_the_directory_with_the_same_hash()
+
+    def the_settings_incidents_and_backups_are_kept(self) -> None:
+        kinds = {record["kind"] for record in self._told["readings"]["state show --data-dir m1"]}
+        equal({"idempotency_key", "point", "protection", "volume_job", "volume_job_item", "backup_target", "backup_repository",
+               "cluster_backup", "image_backup", "incident_entry"} - kinds, set(), "kinds that the files lack")
+        settings_check(self._cluster)
+        for told in self._told["incidents"]:
+            found = ask(self._cluster, "incidents", str(told["id"]))
+            contained({key: told[key] for key in ("id", "kind", "begun_wall_ms")}, found, "an incident")
+        listed = {backup["id"]: backup for backup in ask(self._cluster, "backup", "ls")["backups"]}
+        for told in self._told["backups"]:
+            contained(told, listed.get(told["id"]), "a backup")
+
+    def each_kind_of_restore_point_is_listed_and_restored(self) -> None:
+        points_restore(self._cluster)
+
+    def the_repositories_accept_another_backup(self) -> None:
+        self._cluster.must("backup", "run", timeout=120)
+
+    def the_off_site_backup_restores_the_cluster_state(self) -> None:
+        """It uses only the target and the recovery key. The target is a fresh copy at another path."""
+        cluster, master = self._cluster, self._cluster.masters[0]
+        cluster.stop()
+        shutil.rmtree(master.dir)
+        target = self._unpack(self._where / "moved") / "offsite"
+        master_restore(self._where / "host", target, recovery_key_file(cluster), master.host).rename(master.dir)
+        master.start()
+        wait_until("a leader", 30, lambda: cluster.conclave("ps").returncode == 0, pause=0.1)
+        equal(sorted(service["name"] for service in ask(cluster, "ps")["services"]), sorted(self._SERVICES), "services")
+        equal(sorted(user["name"] for user in ask(cluster, "user", "ls")), ["ada", "admin"], "users")
+        equal(cluster.must("secret", "show", "shop_motd"), "from the config\n", "a value that the restored key opens")
+
+    def the_off_site_backup_restores_the_volumes_and_the_image(self) -> None:
+        cluster = self._cluster
+        cluster.agents = [cluster.agent(2)]
+        cluster.agents[0].start()
+        wait_until("the new agent", 60, lambda: "a2" in cluster.must("agent", "ls"), pause=0.1)
+        # A framework's persistent volume has no backup, so the recovery stays incomplete.
+        done = cluster.conclave("backup", "restore", "--missing", "--yes", timeout=180, status=1)
+        equal(re.findall(r"volume (\S+) on a1 was not restored", done.stderr), ["mesos.pages"], done.stderr)
+        equal(notes(cluster, "vault_notes", "a2"), ["backup"], "the data of the volume")
+        wait_until("the pushed image", 60, lambda: "a2" in ask(cluster, "image", "ls")[0].get("machines", []), pause=0.1)
+
+
+BY_LEVEL = {1: Stored, 2: StoredAtLevel2, 3: StoredAtLevel3, 4: StoredAtLevel4, 5: StoredAtLevel5}
 
 
 def claims_of(test: Stored) -> list:
     """The claims of a later level need the cluster that runs on the directories, so they come before the restore."""
     common, *later = ([name for name in vars(kind) if name[0] != "_"] for kind in BY_LEVEL.values() if isinstance(test, kind))
     at = common.index("the_backup_is_restored_with_its_services_and_users")
-    return [*common[:at], *(name for own in later for name in own if name not in common), *common[at:]]
+    added = [name for own in later for name in own if name not in common + test._LAST_CLAIMS]
+    return [*common[:at], *added, *common[at:], *test._LAST_CLAIMS]
 
 
 def main() -> int:
@@ -246,7 +304,9 @@ def main() -> int:
     enclose_with_bridges()
     clusters, claims, status = [], [], 1
     try:
-        for release in releases.GUARDED:
+        for release in releases.GUARDED + candidates():
+            if sys.argv[1:] and release.commit not in sys.argv[1:]:
+                continue
             clusters.append(SecuredCluster(run_directory(), masters=1, agents=1, net=NET))
             test = BY_LEVEL[release.level](clusters[-1], release, clusters[:-1])
             claims += [(f"{release.commit}_{name}", getattr(test, name)) for name in claims_of(test)]

@@ -7,7 +7,7 @@
     surface.py --keep COMMIT    writes surface/COMMIT.txt, with the lines that the real release shows in each of three clusters
 
 A line is `KIND SUBJECT : FACT`, and a probe finds all facts of one subject. Some figures appear only after a while, so a probe that
-lacks a fact is repeated. New lines do not fail the test, but a new command or route without a probe does. Needs root."""
+lacks a fact is repeated. New lines do not fail the test, but a new command, route or operation without a probe does. Needs root."""
 import json
 import os
 import re
@@ -20,13 +20,15 @@ from scene import HERE, ask, enclose_with_bridges, fill, finish, tasks  # it set
 import releases
 import surface_level_3
 import surface_level_4
+import surface_level_5
 from claims import check, need_root, run
 from cluster import BINARY, TOP, request, wait_until
 from scene_level_2 import stack_file
 from scene_level_3 import image_archive
 from scene_level_4 import depot_file
+from scene_level_5 import TARGET, fast_restic_use, recovery_key_file
 from secured import SecuredCluster, run_directory
-from surface_gaps import nothing_lacks_a_probe
+from surface_gaps import metrics_without_line, nothing_lacks_a_probe
 
 # Commands whose JSON is kept. Words in capitals stand for things of the scene.
 JSON_COMMANDS = """ps;ps web;inspect web;why huge;history web;job ls;job history nightly;status;doctor;upgrade check;events -n 1000
@@ -175,6 +177,14 @@ def schemas_of(commit: str):
     return read
 
 
+def route_path(target: str) -> str:
+    return target if target.startswith("/") else f"/conclave/v1/{target}"
+
+
+def route_subject(role: str, method: str, target: str, call: str) -> str:
+    return f"http {role} {method} {route_path(target)}{call} :"
+
+
 class Probes:
     """Each probe returns lines. `all` maps what these lines begin with to the probe."""
 
@@ -204,15 +214,7 @@ class Probes:
         if cluster.status()["level"] >= 4:
             self.level_4_add()
         if cluster.status()["level"] >= 5:
-            self.commands_add("volume ls --unknown", "volume rm --unknown nothing;agent accept-mount nothing /none")
-            self.routes_add("unknown-replicas", "", "DELETE unknown-replicas/none {}")
-            self.routes_add("", "/mounts/accept", "POST mounts/accept?agent=AGENT&path=relative {}")
-            self.restore_points_add()
-            self.backups_add()
-            self.drills_add()
-            self.incidents_add()
-            self.all["exit proxy ", "json proxy "] = self.proxy
-            self.routes_add("scrub", "", "POST scrub {}")
+            self.level_5_add()
 
     def level_3_add(self) -> None:
         level = surface_level_3
@@ -231,14 +233,52 @@ class Probes:
         self.slurm_add(level.SLURM_COMMANDS)
         self.all["key stack-4 ", "failover "] = self.failover_stack
 
-    def restore_points_add(self) -> None:
-        job = json.loads(self.cluster.must("volume", "snapshot", "data", "--json"))
-        self.ids["JOB"] = job["id"]
-        self.commands_add("volume snapshot data;volume history data",
-                          "volume restore nothing;volume rm --purge nothing;stack rollback shop --with-data --plan")
-        self.routes_add("restore-points volume-protections volume-jobs/JOB", "",
-                        "POST volume-snapshots {}\nPOST volume-protections {}\nPOST volume-jobs/JOB/cancel {}\n"
-                        "POST restore-points/1/restore {}\nDELETE restore-points/1 {}")
+    def level_5_add(self) -> None:
+        level = surface_level_5
+        ids = level.prepare(self.cluster)
+        self.words |= {"TARGET": TARGET, "KEY": recovery_key_file(self.cluster)}
+        self.ids |= ids
+        self.words |= ids
+        self.all["exit backup setup TARGET ", "json backup setup TARGET "] = self.backups_on     # The following probes need it.
+        self.route_add("master", "POST", "backups/runs", "{}")      # The next command supersedes this run, which saves time.
+        self.commands_add(f"backup run;{level.JSON_COMMANDS}", level.EXIT_COMMANDS)
+        self.routes_add(level.MASTER_ROUTES, level.AGENT_ROUTES, f"{level.MASTER_CHANGES}\n{level.OLDER_CHANGES}")
+        for line in level.ACCEPTED_CHANGES.splitlines():
+            self.route_add("master", *line.split(" ", 2), " accepted")
+        self.all["backup metric ",] = lambda: {f"backup {line}" for line in self.metrics() if "_backup_" in line}
+        self.all["key stack-5 ", "key x-backup "] = self.protected_stack
+        self.all["variable one-off ",] = lambda: level.variables(self.cluster)
+        self.all["exit proxy ", "json proxy "] = self.proxy
+        self.all[(*(f"{kind} volume {verb} litter " for kind in ("exit", "json") for verb in ("rm", "restore")),
+                  "http master DELETE /conclave/v1/restore-points/")] = self.trash
+        self.all["exit backup disable ", "json backup disable ", "http master DELETE /conclave/v1/backups/target "] = self.backups_off
+
+    def protected_stack(self) -> set:
+        """x-backup is not part of a service, so it comes back from another route."""
+        keys = self.stack_keys("stack-5", "every_key_level_5.yaml", "newest")
+        listed = json.loads(request(self.host("master"), "GET", "/conclave/v1/volume-protections", timeout=30)[2])["protections"]
+        return keys | {f"key x-backup : {one['volume'] or 'stack'} {key} {json.dumps(value)}"
+                       for one in listed if one.get("stack") == "newest" for key, value in one.items()}
+
+    def trash(self) -> set:
+        """Takes a volume through the trash, and leaves nothing of it."""
+        self.ids["LITTER"] = surface_level_5.trash_fill(self.cluster)
+        lines = self.route("master", "DELETE", "restore-points/LITTER", "{}")
+        lines |= self.command("volume rm litter --yes", "-o", "json")
+        wait_until("the volume is in the trash", 60, lambda: "trash" in self.cluster.must("volume", "history", "litter"), pause=0.1)
+        for line in "volume restore litter", "volume rm litter --purge":
+            lines |= self.command(line, "-o", "json")
+        return lines
+
+    def backups_on(self) -> set:
+        """A backup compacts the log, so the probes of the earlier levels run before this one."""
+        return self.command("backup setup TARGET --no-run --key-file KEY", "-o", "json")
+
+    def backups_off(self) -> set:
+        """Other probes need backups, so they are turned on again."""
+        lines = self.route("master", "DELETE", "backups/target", "{}") | self.command("backup disable --yes", "-o", "json")
+        check(any(line.endswith(" : 0") for line in self.backups_on()), "cannot turn backups on again")
+        return lines
 
     def proxy(self) -> set:
         """The image does not exist, so the proxy never serves. It is removed again, or other probes would see it."""
@@ -247,23 +287,6 @@ class Probes:
         lines |= self.command("proxy status", "-o", "json")
         self.cluster.must("compose", "-p", "proxy", "down", "--volumes", "--yes")
         return lines
-
-    def incidents_add(self) -> None:
-        self.commands_add("incidents --search none", "incidents 999999")
-        self.routes_add("incidents?search=none incidents/999999", "", "POST incidents {}")
-
-    def drills_add(self) -> None:
-        self.commands_add("drill ls", "drill show;drill leader --plan;drill machine none --plan;drill zone none --plan")
-        self.routes_add("drills drills/1", "", "POST drills {}")
-
-    def backups_add(self) -> None:
-        self.commands_add("backup status;backup ls",
-                          "backup setup /dev/null/target;backup run;backup key;backup disable --yes;"
-                          "backup restore --missing;backup test nothing")
-        self.routes_add("backups backups/status backups/recovery", "",
-                        "PUT backups/target {}\nDELETE backups/target {}\nPOST backups/key {}\nPOST backups/runs {}\n"
-                        "POST backups/tests {}\nPOST backups/recovery/finish {}\n"
-                        "POST backups/recovery/machines/AGENT {}\nPOST backups/recovery/volumes/1 {}")
 
     def failover_stack(self) -> set:
         """The metric exists only while a stack has x-failover."""
@@ -301,15 +324,15 @@ class Probes:
         return self.cluster.leading().host if role == "master" else self.cluster.at(self.cluster.agents[0], self.cluster.admin)
 
     def route_add(self, role: str, method: str, target: str, body: str = None, call: str = "") -> None:
-        path = target if target.startswith("/") else f"/conclave/v1/{target}"
-        subject = f"http {role} {method} {path}{call} :"
+        self.all[route_subject(role, method, target, call),] = lambda: self.route(role, method, target, body, call)
 
-        def probe() -> set:
-            filled = re.sub("[A-Z]+", lambda word: self.ids.get(word[0], word[0]), path)
-            status, _, text = request(self.host(role), method, filled, body, timeout=30)
-            alias = path in ("/master/state.json", "/slave(1)/state") and self.commit      # one copy of its paths is enough
-            return {f"{subject} {fact}" for fact in (f"status {status}", *(() if alias else json_paths(text.decode(errors="replace"))))}
-        self.all[subject,] = probe
+    def route(self, role: str, method: str, target: str, body: str = None, call: str = "") -> set:
+        def filled(pattern: str, text: str) -> str:
+            return text and re.sub(pattern, lambda word: self.ids.get(word[0], word[0]), text)
+        path, subject = route_path(target), route_subject(role, method, target, call)
+        status, _, text = request(self.host(role), method, filled("[A-Z]+", path), filled('(?<=")[A-Z]+(?=")', body), timeout=30)
+        alias = path in ("/master/state.json", "/slave(1)/state") and self.commit      # one copy of its paths is enough
+        return {f"{subject} {fact}" for fact in (f"status {status}", *(() if alias else json_paths(text.decode(errors="replace"))))}
 
     def metrics(self) -> set:
         lines = set()
@@ -355,6 +378,8 @@ def cluster_make() -> SecuredCluster:
     cluster = SecuredCluster(run_directory(), masters=3, agents=1)
     cluster.agents[0].arguments += ["--attributes", "rack:r1"]
     cluster.hold_ca_key()
+    fast_restic_use(cluster)
+    surface_level_5.under_systemd(cluster)
     os.environ["CONCLAVE_RUN_DIR"] = str(cluster.where / "run")     # a master's own `state diff` finds its cluster there
     return cluster
 
@@ -362,8 +387,8 @@ def cluster_make() -> SecuredCluster:
 def probes_make(cluster: SecuredCluster, commit: str = "") -> Probes:
     cluster.start()
     cluster.ready(60)
-    cluster.framework = fill(cluster)
-    running = {1: 4, 2: 7, 3: 8}.get(cluster.status()["level"], 9)
+    cluster.framework = fill(cluster, while_healthy=surface_level_5.drill_run if cluster.status()["level"] >= 5 else None)
+    running = {1: 4, 2: 7, 3: 8, 4: 9}.get(cluster.status()["level"], 10)
     wait_until("all run", 60, lambda: len(tasks(cluster)) == running, pause=0.1)
     return Probes(cluster, commit)
 
@@ -415,7 +440,15 @@ def all_that_is_new_has_a_probe(probes: Probes, file) -> None:
     """Runs the probes of which the last release has no line, so that they are known to work before the next one needs them."""
     released = kept_lines(file)
     new = [probe for begins, probe in probes.all.items() if not any(line.startswith(begins) for line in released)]
-    nothing_lacks_a_probe(released, help_lines().union(*(probe() for probe in new)))
+    lines = help_lines().union(*(probe() for probe in new))
+    probes.found |= lines
+    nothing_lacks_a_probe(released, lines)
+
+
+def the_new_probes_find_content(probes: Probes) -> None:
+    missing = set(surface_level_5.REQUIRED_LINES.splitlines()) - probes.found
+    missing |= metrics_without_line(probes.found | probes.metrics())
+    check(not missing, "no probe has found:\n" + "\n".join(sorted(missing)))
 
 
 def main() -> int:
@@ -432,7 +465,8 @@ def main() -> int:
         probes = probes_make(cluster)
         files = [HERE / "surface" / f"{release.commit}.txt" for release in releases.GUARDED]
         claims = [(f"nothing_of_{file.stem}_is_gone", lambda file=file: nothing_is_gone(probes, file)) for file in files]
-        status = run([*claims, ("all_that_is_new_has_a_probe", lambda: all_that_is_new_has_a_probe(probes, files[-1]))])
+        status = run([*claims, ("all_that_is_new_has_a_probe", lambda: all_that_is_new_has_a_probe(probes, files[-1])),
+                      ("the_new_probes_find_content", lambda: the_new_probes_find_content(probes))])
     finally:
         finish(cluster, status)
     return status

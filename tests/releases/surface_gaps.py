@@ -1,12 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds the commands and routes that the next release would offer without a line of surface.py.
+"""Finds the commands, routes, operations and metrics that the next release would offer without a line of surface.py.
 
-The routes are those of the tables in the source. A collection such as `services` counts as one route, so the probe of a
-new verb below it has to be remembered."""
+The routes and operations are those of the tables in the source."""
 
 import re
 
-from api_table import route_prefixes
+from api_table import PREFIX, matches, route_prefixes
 from claims import check
 from cluster import TOP
 
@@ -19,8 +18,12 @@ EXCEPTIONS = {
     "agent /help": "the same",
     "agent /containerizer/debug": "the same",
     "agent /api/v1/resource_provider": "the same",
+    "operation DELETE /unknown-replicas/{replica}": "its probe gets a 404, because a replica requires DRBD",
 }
 TABLES = {"master": "src/scheduler/api/routes.c", "agent": "src/agent/api/api.c"}
+OPERATION_TABLE = "src/net/api/operations.def"
+METRIC_REFERENCE = "docs/reference/METRICS.md"
+METRICS_WITHOUT_SAMPLES = {"conclave_alarms"}  # The scene raises no alarm.
 SLURM_TABLE = "src/cli/slurm_commands/commands.c"
 
 
@@ -43,6 +46,19 @@ def routes_without_line(role: str, lines: set[str]) -> set[str]:
     return {f"{role} {route}" for route in routes - reached}
 
 
+def operations_without_line(lines: set[str]) -> set[str]:
+    """A line counts for the matching operation with the fewest path parameters. A 404 or 405 counts for none."""
+    text = (TOP / OPERATION_TABLE).read_text()
+    operations = set(re.findall(r'^OPERATION\(\s*\w+,\s*(\w+),\s*"([^"]+)"', text, re.M))
+    check(len(operations) == text.count("\nOPERATION(") > 0, f"cannot parse {OPERATION_TABLE}")
+    reached = set()
+    requests = re.findall(rf"^http master (\w+) {PREFIX}([^ ?]+).* : status (?!40[45])", "\n".join(lines), re.M)
+    for method, path in requests:
+        matching = [(verb, pattern) for verb, pattern in operations if verb == method and matches(pattern, path)]
+        reached.update(sorted(matching, key=lambda operation: operation[1].count("{"))[:1])
+    return {f"operation {method} {path}" for method, path in operations - reached}
+
+
 def commands_without_line(released: set[str], lines: set[str]) -> set[str]:
     """Of those that the release lacks. Wrong usage does not show that a command is there."""
     slurm = re.findall(r'^    \{"(\w+)", \w+_main,', (TOP / SLURM_TABLE).read_text(), re.M)
@@ -52,9 +68,17 @@ def commands_without_line(released: set[str], lines: set[str]) -> set[str]:
     return {f"command {name}" for name in new + slurm if not any(line.startswith(f"{name} ") for line in reached)}
 
 
+def metrics_without_line(lines: set[str]) -> set[str]:
+    """Lint keeps the reference in step with the program. Some metrics exist only if the scene uses their feature."""
+    documented = set(re.findall(r"^- `(\w+)` \(", (TOP / METRIC_REFERENCE).read_text(), re.M))
+    check("conclave_leader" in documented, f"cannot parse {METRIC_REFERENCE}")
+    found = set(re.findall(r"\bmetric \w+ (\w+) :", "\n".join(lines)))
+    return {f"metric {name}" for name in documented - found - METRICS_WITHOUT_SAMPLES}
+
+
 def nothing_lacks_a_probe(released: set[str], lines: set[str]) -> None:
     """`released` has the lines of the last release, and `lines` those that the probes have just found."""
-    gaps = commands_without_line(released, lines)
+    gaps = commands_without_line(released, lines) | operations_without_line(lines | released)
     for role in TABLES:
         gaps |= routes_without_line(role, lines | released)
     check(gaps <= EXCEPTIONS.keys(), f"no probe of surface.py reaches {sorted(gaps - EXCEPTIONS.keys())}")
