@@ -1,12 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """When a drill is rejected or aborted, and what its cut blocks. Each agent has its own network namespace."""
 
+import contextlib
 import json
+import select
 import signal
 import socket
+import ssl
 import sys
+import threading
 
 import pytest
+from certificates import Certificates
+from cluster import BINARY
 from marks import needs_root
 from testbed import ANY, PATIENCE, Namespaces, Testbed, isolate, until
 from testbed.namespaces import OUTSIDE
@@ -127,6 +133,51 @@ def test_a_late_order_is_not_injected(bed):
     agent.kill(signal.SIGCONT)
     assert "a2 was not cut off" in report(bed, number, status=1)["summary"]
     assert "drill_cut" not in agent.log.read_text()
+
+
+def test_a_server_that_hangs_gets_one_probe_at_a_time(bed, tmp_path):
+    certificates = Certificates(BINARY, tmp_path, bed.hosts.cluster.cluster_id)
+    certificates.agent()
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(tmp_path / "agent.pem", tmp_path / "agent.key")
+
+    def respond(client):
+        with client, contextlib.suppress(OSError), context.wrap_socket(client, server_side=True) as secured:
+            secured.recv(4096)
+            secured.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
+
+    def is_open(client):
+        poller = select.poll()
+        poller.register(client, select.POLLRDHUP)
+        return not poller.poll(0)
+
+    with socket.create_server((OUTSIDE, 0)) as server, contextlib.ExitStack() as stack:
+        server.settimeout(PATIENCE)
+        url = f"https://{OUTSIDE}:{server.getsockname()[1]}"
+        number = start(bed, "machine", "a2", "--duration", "4s", "--probe", url)
+        while bed.get(f"drills/{number}")["phase"] in ("preparing", "starting"):
+            respond(server.accept()[0])
+        few = 2 * len(bed.masters)  # One probe each, and one that is being closed.
+        waiting, counts = [], []
+        while len(counts) < 60 or max(counts[-6:]) > few:
+            assert len(counts) < 120 * len(bed.masters), "the probes have not slowed down"
+            waiting = [*filter(is_open, waiting), stack.enter_context(server.accept()[0])]
+            counts.append(len(waiting))
+        assert max(counts) > 2 * few
+        stop = threading.Event()
+        server.settimeout(0.1)
+
+        def serve():
+            while not stop.is_set():
+                with contextlib.suppress(TimeoutError):
+                    respond(server.accept()[0])
+
+        thread = threading.Thread(target=serve)
+        thread.start()
+        stack.callback(thread.join)
+        stack.callback(stop.set)
+        [check] = report(bed, number, status=ANY)["checks"]
+    assert check["measured_ms"] > 15000 and "until_ms" in check
 
 
 def test_a_failure_outside_the_target_fails_the_drill_and_has_its_own_incident(bed):

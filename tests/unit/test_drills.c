@@ -202,6 +202,8 @@ static void each_way_of_doing_worse_fails_the_drill(void **unused) {
     verdict_is(&p, DRILL_FAILED, "although a copy was ready");
     a.unready_ms = 18000;
     verdict_is(&p, DRILL_FAILED, "no copy was ready for 18.0 s");
+    o.elapsed_ms += 20000; /* The copy no longer explains most of the outage. */
+    verdict_is(&p, DRILL_FAILED, "although a copy was ready");
     p.error = (char *)"h1 was not cut off";
     verdict_is(&p, DRILL_ABORTED, p.error);
 }

@@ -18,6 +18,7 @@
 #define POLL_MS       25
 #define OVERLAP       (TIMEOUT_MS / INTERVAL_MS + 1)
 #define ADDRESSES_MAX 3
+#define TIMEOUTS_MAX  (15000 / INTERVAL_MS) /* consecutive ones, after which probes no longer overlap */
 #define TCP_SCHEME    "tcp://"
 
 struct probed_check {
@@ -25,6 +26,7 @@ struct probed_check {
     bool tcp;
     struct curl_slist *addresses[ADDRESSES_MAX];
     size_t address_count;
+    size_t sent, timeouts;
     struct probe_slot {
         struct probed_check *target;
         CURL *easy;
@@ -73,13 +75,19 @@ static void slot_clear(CURLM *multi, struct probe_slot *slot) {
     slot->easy = NULL;
 }
 
-static void probe_send(CURLM *multi, struct probed_check *t, size_t round) {
-    struct probe_slot *slot = &t->slots[round % OVERLAP];
+/* An overloaded server also has to process the requests that have timed out, so more probes would keep it down. */
+static bool is_due(const struct probed_check *t, size_t round) {
+    return t->model && (t->timeouts < TIMEOUTS_MAX || round % OVERLAP == 0);
+}
+
+static void probe_send(CURLM *multi, struct probed_check *t) {
+    const size_t number = ++t->sent;
+    struct probe_slot *slot = &t->slots[number % OVERLAP];
     slot_clear(multi, slot);
     *slot = (struct probe_slot){t, curl_easy_duphandle(t->model)};
     CHECK(slot->easy);
     curl_easy_setopt(slot->easy, CURLOPT_PRIVATE, slot);
-    if (t->address_count) curl_easy_setopt(slot->easy, CURLOPT_CONNECT_TO, t->addresses[round % t->address_count]);
+    if (t->address_count) curl_easy_setopt(slot->easy, CURLOPT_CONNECT_TO, t->addresses[number % t->address_count]);
     (void)curl_multi_add_handle(multi, slot->easy);
 }
 
@@ -91,6 +99,7 @@ static void probe_finish(CURLM *multi, const CURLMsg *end) {
     struct probe_slot *slot = (void *)private;
     unsigned before = atomic_load(&slot->target->status);
     if (slot->target->tcp && end->data.result == CURLE_OK) status = 200;
+    slot->target->timeouts = end->data.result == CURLE_OPERATION_TIMEDOUT ? slot->target->timeouts + 1 : 0;
     if (status == 0 || status >= 500) atomic_fetch_add(&slot->target->failures, 1);
     if (status > 0 && (!before || status < (long)before)) atomic_store(&slot->target->status, (unsigned)status);
     slot_clear(multi, slot);
@@ -107,7 +116,7 @@ static void *thread_main(void *ctx) {
             due_ms = clock_mono_ms() + INTERVAL_MS;
             round++;
             for (size_t i = 0; i < p->count; i++)
-                if (p->targets[i].model) probe_send(multi, &p->targets[i], round);
+                if (is_due(&p->targets[i], round)) probe_send(multi, &p->targets[i]);
         }
         (void)curl_multi_perform(multi, &count);
         for (const CURLMsg *end; (end = curl_multi_info_read(multi, &count));)

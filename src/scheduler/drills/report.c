@@ -63,7 +63,8 @@ static DrillReport *measured_plan(const struct drill *drill, const DrillProgress
 
 static char *check_problem(const DrillReport *r, const DrillCheck *c, const Availability *a, struct arena *arena) {
     const char *reason = "";
-    if (c->service && (!a->probed || a->unready_ms > c->allowed_ms))
+    bool is_mostly_unready = a->unready_ms > c->allowed_ms && 2 * a->unready_ms >= c->measured_ms;
+    if (c->service && (!a->probed || is_mostly_unready))
         reason = drill_text(arena, ": no copy was ready for %.1f s; see conclave why %s", SECONDS(a->unready_ms),
                             c->service);
     else if (c->service)
