@@ -44,7 +44,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--cases", default="*", metavar="PATTERN,...", help="inputs: only the cases with these names")
     parser.add_argument("--only", choices=PEERS, help="measure one cluster alone")
     parser.add_argument("--dir", type=os.path.abspath, default=str(TOP / "build" / "bench"), help="where the data goes: a directory on a disk")
-    parser.add_argument("--against", metavar="BINARY|COMMIT", help="start, commit, output, snapshot: another program or a release, in turns with ours")
+    parser.add_argument("--against", metavar="BINARY|COMMIT", help="start, commit, output, snapshot, nomad, headline: another program or a release, in turns with ours")
     parser.add_argument("--election-ms", type=int, default=300, help="commit: of our masters (300); longer for a busy machine")
     parser.add_argument("--tls", action="store_true", help="commit, failover, volume, logs: our links and the load's with TLS; the figures say so")
     parser.add_argument("--rehearsal", action="store_true", help="allow a tree with changes; the figures say so")

@@ -112,17 +112,18 @@ def one_turn(scheduler: Scheduler, copies: int, kills: int, where: str) -> Turn:
 
 
 def prepare(options: argparse.Namespace) -> list[Scheduler]:
-    """Fetches Nomad while there is a network, and returns inside the namespaces of the run."""
+    """Fetches Nomad while there is a network, and returns inside the namespaces of the run. With --against, that
+    release takes Nomad's place."""
     if os.geteuid() != 0:
         raise CannotMeasure("this bench runs in namespaces of its own: run it as root")
     if not 1 <= options.copies <= COPIES_MAX:
         raise CannotMeasure(f"--copies is from 1 to {COPIES_MAX}")
     if options.only:
         raise CannotMeasure("this bench measures all its clusters in one run: leave out --only")
-    program = options.nomad or nomad.install()
+    program = options.against or options.nomad or nomad.install()
     enclose()
     offspring.adopt()
-    return [ConclaveScheduler(), nomad.Nomad(program)]
+    return [ConclaveScheduler(), ConclaveScheduler("release", program) if options.against else nomad.Nomad(program)]
 
 
 def measure(schedulers: list[Scheduler], options: argparse.Namespace) -> dict[str, list[Turn]]:

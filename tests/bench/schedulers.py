@@ -54,15 +54,13 @@ class Scheduler(abc.ABC):
 class ConclaveScheduler(Scheduler):
     """The cluster of `conclave dev up`, whose links have TLS."""
 
-    name = "conclave"
-
-    def __init__(self) -> None:
+    def __init__(self, name: str = "conclave", program: str = BINARY) -> None:
+        self.name, self._program = name, program
         self.version = self._run("--version").split()[1]
         self._directory = ""
 
-    @staticmethod
-    def _run(*arguments: str) -> str:
-        done = subprocess.run([BINARY, *arguments], capture_output=True, text=True, timeout=120, check=False)
+    def _run(self, *arguments: str) -> str:
+        done = subprocess.run([self._program, *arguments], capture_output=True, text=True, timeout=120, check=False)
         if done.returncode:
             raise CannotMeasure(f"conclave {' '.join(arguments)}: {done.stderr.strip()}")
         return done.stdout

@@ -32,5 +32,14 @@ def test_orphans_are_counted_and_ended_and_other_processes_are_not():
 
 
 def test_a_row_has_the_medians_with_three_digits():
-    assert headline.row("start", "s", [0.4321, 9, 0.1], "Nomad", [130925]) == \
+    assert headline.Figure("start", "s", {"conclave": [0.4321, 9, 0.1], "nomad": [130925]}).row() == \
         "| start | 0.432 s | Nomad: 131,000 s | 3 | `./dev bench headline` |"
+
+
+def test_a_median_that_is_over_a_tenth_worse_than_the_release_fails():
+    def status(ours, higher_is_better=False):
+        samples = {"conclave": [1, ours, 1000], "release": [100]}
+        return headline.regressions_report([headline.Figure("figure", "ms", samples, higher_is_better)])
+
+    assert [status(ours) for ours in (50, 109, 111)] == [0, 0, 1]
+    assert [status(ours, higher_is_better=True) for ours in (200, 91, 89)] == [0, 0, 1]
