@@ -2,14 +2,12 @@
 """A machine drill of the host that runs PostgreSQL on a replicated volume. The test checks outcomes, and not times."""
 
 import json
-import os
 import shutil
-import subprocess
 import time
 
 from rows import Client, longest_pause, two_writers
 from stage import VOLUME, Stage, drbd, say, sides, until
-from uml.kit import TOP
+from uml.kit import nftables_modules
 from uml.site import running
 
 HEALTH_CHECK = "healthcheck: {test: /usr/lib/postgresql/*/bin/pg_isready --host 127.0.0.1}"
@@ -22,8 +20,7 @@ def drill(site, machine, status):
 
 
 def test_a_drill_fails_the_database_over_and_waits_for_the_resync(tmp_path):
-    variables = {**os.environ, "CONCLAVE_TOP": str(TOP)}
-    built = subprocess.check_output(["bash", "tools/dev/uml_nftables.sh"], cwd=TOP, env=variables, text=True).strip()
+    built = nftables_modules() / "nf_tables.ko"
     stage = Stage(tmp_path / "site", linux="6.1")
     site = stage.site
     module = shutil.copy(built, site.where)

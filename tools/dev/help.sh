@@ -69,6 +69,7 @@ Fault injection and fuzzing:
                                 life, sides       volume lifecycle, and replica management on the agent
                                 failover          time power cuts of a stack with x-failover
                                 drill             a machine drill of the database's host
+                                tutorial          docs/TUTORIAL.md on three Debian guests
                                 give              handing a replicated volume to another role
                                 disks             restored, hung and corrupted disks
                                 rollback          masters that restart from earlier disks
@@ -117,7 +118,7 @@ Benchmarks:
   ./dev bench backup          compare backups and a cluster restore with plain restic
   ./dev bench nomad           compare startup time, memory usage and failover with Nomad
   ./dev bench swarm           compare startup time, memory usage, updates and power cuts with Docker Swarm
-  ./dev bench headline        measure the five results in the README (about eight minutes)
+  ./dev bench headline        measure the five results in the README; --against COMMIT compares them with a release
   ./dev scale NAME...         test fairness, placement and cost with up to 50,000 emulated agents (see --help)
 
 For details, see docs/internals/TESTING.md and docs/internals/CAMPAIGNS.md.

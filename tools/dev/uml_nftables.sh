@@ -1,16 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-# tools/dev/uml_nftables.sh: prints the path of an nf_tables module with the netdev family for User-Mode Linux 6.1.
-# Drills need that family, and Debian enables it only in its other kernels. The first call builds the module from
-# Debian's unmodified source, which takes about two minutes.
+# tools/dev/uml_nftables.sh: prints a directory with the nftables modules that Debian's User-Mode Linux 6.1 lacks. Stack
+# networks need the ip family, and drills need the netdev family. The first call builds the modules from Debian's
+# unmodified source, which takes about two minutes.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
 kernel=$(bash "$CONCLAVE_TOP/tools/dev/uml_kernel.sh" bookworm)
-module=$kernel/nf_tables.ko
+modules=$kernel/nftables
 
-exec 9>"$module.lock"
+exec 9>"$modules.lock"
 flock 9
-if [ ! -e "$module" ]; then
+if [ ! -d "$modules" ]; then
     bash "$CONCLAVE_TOP/tools/dev/deps.sh" kernel_module >&2
     work=$(mktemp -d "$kernel.XXXXXX")
     trap 'rm -rf "$work"' EXIT
@@ -20,10 +20,14 @@ if [ ! -e "$module" ]; then
     [ -d "$kernel/modules/$(make -s kernelversion)" ] ||
         die "Debian's kernel source does not match the kernel in $kernel; delete that directory and try again"
     "$kernel/linux" --showconfig >.config
-    scripts/config --enable NF_TABLES_NETDEV
-    make -s -j"$(nproc)" ARCH=um KCFLAGS=-g0 olddefconfig modules_prepare >&2
-    # The kernel is not built, so its symbols are resolved only when the module is loaded.
-    make -s -j"$(nproc)" ARCH=um KCFLAGS=-g0 KBUILD_MODPOST_WARN=1 M=net/netfilter nf_tables.ko >&2
-    mv net/netfilter/nf_tables.ko "$module"
+    scripts/config --enable NF_TABLES_NETDEV --enable NF_TABLES_IPV4 --module NFT_NAT --module NFT_FIB_IPV4
+    # The kernel is not built, so its symbols are resolved only when a module is loaded.
+    make=(make -s -j"$(nproc)" ARCH=um KCFLAGS=-g0 KBUILD_MODPOST_WARN=1)
+    "${make[@]}" olddefconfig modules_prepare >&2
+    "${make[@]}" M=net/netfilter nf_tables.ko nft_chain_nat.ko nft_nat.ko nft_fib.ko >&2
+    "${make[@]}" M=net/ipv4/netfilter nft_fib_ipv4.ko nft_reject_ipv4.ko >&2
+    mkdir built
+    mv net/netfilter/*.ko net/ipv4/netfilter/*.ko built
+    mv built "$modules"
 fi
-printf '%s\n' "$module"
+printf '%s\n' "$modules"

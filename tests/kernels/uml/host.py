@@ -30,19 +30,35 @@ class Host:
         self._kernel = kernel(linux)
         mac = "02:00:" + ":".join(f"{int(part):02x}" for part in address.split("."))
         self._command = [
-            f"{self._kernel}/linux", f"mem={memory_mb}M", "root=/dev/root", "rootfstype=hostfs", "rootflags=/", "ro",
-            f"init={Path(__file__).resolve().with_name('init.sh')}", f"ubd0={self._disk}", f"uml_dir={shared}",
+            f"{self._kernel}/linux", f"mem={memory_mb}M", f"ubd0={self._disk}", f"uml_dir={shared}",
             f"vec0:transport=tap,ifname={name},gro=1,mac={mac}", "con=null", "con0=null,fd:1", "printk.time=1",
-            f"kit={kit}", f"modules={self._kernel}/modules", f"shared={shared}", f"name={name}", f"address={address}"]
+            f"shared={shared}", f"name={name}", f"address={address}", *self._root_prepare(kit, disk_mb)]
         lan.add_tap(name)
+
+    def _disk_format(self, disk_mb: int, *options: str | Path) -> None:
         subprocess.run(["mkfs.ext4", "-q", "-m", "0", "-T", "default", "-E", "nodiscard,assume_storage_prezeroed=1",
-                        self._disk, f"{disk_mb}M"], stdout=subprocess.DEVNULL, check=True)
+                        *options, self._disk, f"{disk_mb}M"], stdout=subprocess.DEVNULL, check=True)
+
+    def _root_prepare(self, kit: Path, disk_mb: int) -> list[str]:
+        """Creates the disk, and returns the kernel parameters that select the root and the first process."""
+        self._disk_format(disk_mb)
+        return ["root=/dev/root", "rootfstype=hostfs", "rootflags=/", "ro", f"kit={kit}",
+                f"init={Path(__file__).resolve().with_name('init.sh')}", f"modules={self._kernel}/modules"]
 
     def pin(self, index: int) -> None:
         """Keeps the guest on one CPU from its next boot. Each of its system calls switches between two processes,
         which takes much longer across the CPUs of a busy machine."""
         cpus = sorted(os.sched_getaffinity(0))
         self._command[:0] = ["taskset", "--cpu-list", str(cpus[index % len(cpus)])]
+
+    def pin_now(self, index: int) -> None:
+        """Moves a running guest to one CPU."""
+        assert self._process
+        cpus = sorted(os.sched_getaffinity(0))
+        for task in Path("/proc").glob("[0-9]*/task/*"):
+            with contextlib.suppress(ProcessLookupError):
+                if os.getsid(int(task.name)) == self._process.pid:
+                    os.sched_setaffinity(int(task.name), {cpus[index % len(cpus)]})
 
     def add_kernel_parameters(self, *parameters: str) -> None:
         """They apply from the next boot."""

@@ -31,7 +31,16 @@ def kit(*more_packages: str) -> Path:
 
 def kernel(version: str) -> Path:
     """The directory with the program `linux` of that version, and its `modules`. The first call downloads."""
-    return Path(subprocess.check_output(["bash", "tools/dev/uml_kernel.sh", KERNELS[version]], cwd=TOP, text=True,
+    return _directory_of("uml_kernel.sh", KERNELS[version])
+
+
+def nftables_modules() -> Path:
+    """The directory with the modules that Debian's 6.1 lacks. The first call downloads and compiles them."""
+    return _directory_of("uml_nftables.sh")
+
+
+def _directory_of(script: str, *arguments: str) -> Path:
+    return Path(subprocess.check_output(["bash", f"tools/dev/{script}", *arguments], cwd=TOP, text=True,
                                         env={**os.environ, "CONCLAVE_TOP": str(TOP)}).strip())
 
 
