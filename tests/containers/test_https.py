@@ -74,6 +74,14 @@ def test_the_status_has_the_response_and_the_certificate_of_each_site(hosts, use
     assert site == {"url": f"https://{SHOP}/", "service": "shop-web", "status": 404, "certificate": "untrusted"}
 
 
+def test_the_status_follows_the_redirect_of_a_router_without_entry_points(hosts, user):
+    labelled = user.run("cat compose.yaml")
+    user.write("plain.yaml", re.sub(r".*entrypoints.*\n", "", labelled))
+    user.run("conclave up -p shop -f plain.yaml", f"at http://{SHOP}/$")
+    user.until("conclave proxy status", f"^https://{SHOP}/ +404 +untrusted")
+    user.run("conclave up -p shop")
+
+
 def test_the_proxy_gets_the_ca_of_the_login_without_its_token(hosts, user):
     assert hosts.inside("proxy-traefik", "cat /ca.pem") == pathlib.Path(hosts.cluster.ca).read_text()
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <time.h>
 
 #include "base/check.h"
@@ -40,6 +41,13 @@ static CURLcode retry_unverified(CURL *easy, enum site_certificate *ret) {
     return code;
 }
 
+static bool redirects_to_https(CURL *easy, const char *url) {
+    const char *target = NULL;
+    if (curl_easy_getinfo(easy, CURLINFO_REDIRECT_URL, &target) != CURLE_OK || !target) return false;
+    return !strncmp(url, "http:", strlen("http:")) && !strncmp(target, "https:", strlen("https:")) &&
+           !strcasecmp(url + strlen("http:"), target + strlen("https:"));
+}
+
 struct site_response site_probe(const char *url, const char *proxy) {
     struct site_response response = {0};
     const char *ca_file = getenv("SSL_CERT_FILE");
@@ -64,6 +72,7 @@ struct site_response site_probe(const char *url, const char *proxy) {
     time_t expires = certificate_date(easy, "Expire date:");
     if (expires > 0) response.expires_wall_ms = (uint64_t)expires * 1000;
     response.status = (int)status;
+    response.redirects_to_https = redirects_to_https(easy, url);
     response.error = curl_easy_strerror(code);
     curl_easy_cleanup(easy);
     curl_slist_free_all(connect_to);

@@ -14,6 +14,7 @@ struct site_response {
     const char *error; /* why not; a static string */
     enum site_certificate certificate;
     uint64_t expires_wall_ms; /* of the certificate; 0: there was none */
+    bool redirects_to_https;  /* and to an otherwise identical URL */
 };
 
 static inline bool site_has_gateway_error(const struct site_response *response) {

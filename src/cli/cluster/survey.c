@@ -142,6 +142,20 @@ static void proxy_ask(struct survey *s, const ServiceRow *row, struct entrance e
     }
 }
 
+/* The proxy sends a redirect to HTTPS by itself, so only the redirect's target shows whether the site works. */
+static void site_ask(struct survey *s, const ServiceRow *row, const char *url, const struct entrance *entrance,
+                     const struct entrance *https) {
+    struct site_response response = site_probe(url, entrance->address);
+    char *secure = response.redirects_to_https && https->address ? arena_alloc(&s->arena, strlen(url) + 2) : NULL;
+    if (secure) {
+        (void)snprintf(secure, strlen(url) + 2, "%s%s", https->scheme, url + strlen(entrance->scheme));
+        url = secure;
+        entrance = https;
+        response = site_probe(url, entrance->address);
+    }
+    s->sites[s->site_count++] = (struct surveyed_site){row, url, entrance->proxy, entrance->address, response};
+}
+
 static void sites_ask(struct survey *s) {
     struct entrance entrances[2] = {{.scheme = "http://", .port = 80}, {.scheme = "https://", .port = 443}};
     const ServiceView *all = NULL;
@@ -163,8 +177,7 @@ static void sites_ask(struct survey *s) {
             else if (s->site_count == SURVEY_SITES_MAX || clock_mono_ms() >= deadline_ms)
                 s->sites_left_out++;
             else
-                s->sites[s->site_count++] =
-                    (struct surveyed_site){row, url, e->proxy, e->address, site_probe(url, e->address)};
+                site_ask(s, row, url, e, &entrances[1]);
         }
     }
 }
