@@ -123,7 +123,12 @@ def test_hetzner_needs_no_vrrp_and_a_read_only_token_is_reported_before_it_is_ne
         assert cloud.token not in user.run(f"conclave inspect {KEEPALIVED}; conclave logs {KEEPALIVED}")
         user.run("HCLOUD_TOKEN=unrelated conclave proxy up -d", f"{KEEPALIVED}: unchanged")
 
-        user.run(f"HCLOUD_TOKEN={cloud.read_only_token} conclave proxy up --cloud hetzner", "HTTP 403", status=1)
+        replace_token = f"HCLOUD_TOKEN={cloud.read_only_token} conclave proxy up --cloud hetzner"
+        user.run(replace_token, "HTTP 403", "rolled back", status=1)
+        user.run(f"HCLOUD_TOKEN={cloud.token} conclave proxy up -d --cloud hetzner", f"{KEEPALIVED}: unchanged")
+        settled(hosts)
+
+        user.run(f"{replace_token} --detach")
         hosts.alarm("FLOATING_IP_FAILED", "rejected the token")
         assert who(PUBLIC_IP)
         assert cloud.assignments == [hosts.public.addresses[proxy_host(hosts)]]

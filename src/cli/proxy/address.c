@@ -10,6 +10,7 @@
 #include "base/ipv4.h"
 #include "cli/cluster/status.h"
 #include "cli/proxy/proxy.h"
+#include "cli/service/stack_client.h"
 #include "cli/term/interrupt.h"
 
 #define AWAIT_MS   60000
@@ -204,4 +205,32 @@ int address_await(struct example *e) {
     }
     return err_set(&c->err, ERR_IO, "%s floating IP %s; see conclave proxy status",
                    ip && ip->n_holders > 1 ? "several hosts hold" : "no host holds", address);
+}
+
+/* Returns NULL if the cluster keeps no revisions. */
+static const RevisionRow *latest_revision(struct example *e) {
+    struct service_client *c = &e->client;
+    StackHistory *history = NULL;
+    const struct err before = c->err;
+    int rc = stack_history_get(&(struct stack_ref){c, c->stack, c->role}, &c->arena, &history);
+    c->err = before;
+    return rc ? NULL : history->revisions[0];
+}
+
+uint64_t address_working_revision(struct example *e) {
+    struct service_client *c = &e->client;
+    struct err ignored = {0};
+    const RevisionRow *latest = e->stored ? latest_revision(e) : NULL;
+    if (!latest || strcmp(latest->status, "deployed") != 0) return 0;
+    const Conclave__Admin__FloatingIp *ip =
+        reported(status_gather(&c->o, 3000, &c->arena, &ignored), example_variable(e->stored, "FLOATING_IP"));
+    return ip && ip->n_holders == 1 && !ip->problem ? latest->revision : 0;
+}
+
+void address_restore(struct example *e, uint64_t revision) {
+    struct service_client *c = &e->client;
+    const RevisionRow *latest = latest_revision(e);
+    if (!latest || latest->revision == revision || latest->ticket != e->up.deployment.ticket) return;
+    stack_report("the new settings of the floating IP do not work; restoring the previous ones");
+    (void)stack_roll_back(&(struct stack_ref){c, c->stack, c->role}, revision);
 }

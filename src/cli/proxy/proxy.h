@@ -59,5 +59,9 @@ int address_settings_check(const struct address_settings *settings, struct err *
 int address_prepare(struct example *e, const struct address_settings *settings, bool *ret_deploys);
 /* Waits until exactly one host holds the prepared address. */
 int address_await(struct example *e);
+/* Returns the current revision of the address's stack if the address works, or else 0. */
+uint64_t address_working_revision(struct example *e);
+/* Returns to that revision if this command's deployment has replaced it, and is still the latest one. */
+void address_restore(struct example *e, uint64_t revision);
 
 #endif

@@ -36,11 +36,13 @@ static int stacks_deploy(struct proxy_up *u, const char *directory) {
 
     int rc = example_begin(&u->proxy, &u->o, "proxy", PROXY_SERVICE);
     if (rc == 0) rc = traefik_prepare(&u->proxy, &u->traefik);
+    const uint64_t working = rc == 0 && has_address ? address_working_revision(&u->address) : 0;
     /* Traefik requests its certificates as it starts, so the address comes first. */
     if (rc == 0 && has_address) address_rc = example_deploy(&u->address);
     if (rc == 0 && address_rc == 0) rc = example_deploy(&u->proxy);
     if (rc == 0 && address_rc == 0 && has_address && !u->waiting.detach) {
         address_rc = address_await(&u->address);
+        if (address_rc == ERR_IO && working) address_restore(&u->address, working);
         if (address_rc == 0 && !u->proxy.before) rc = traefik_certificates_retry(&u->proxy);
     }
     if (rc == 0 && address_rc == 0) result_print(&u->proxy);

@@ -30,6 +30,9 @@ bool revision_is_pending(const RevisionRow *revision);
 /* Waits until the revision has a verdict, `ms` have passed or the user interrupts, and returns the history. */
 int revision_await(const struct stack_ref *stack, uint64_t revision, uint64_t ms, StackHistory **ret);
 
+/* Undoes the caller's deployment, including its secrets, and reports the result on stderr. Returns an exit status. */
+int stack_roll_back(const struct stack_ref *stack, uint64_t revision);
+
 /* Prints "conclave: " and a line to stderr, without control characters. */
 void stack_report(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /* Reports which services run which revision. */

@@ -31,6 +31,7 @@ struct rollback {
     uint64_t to;
     const VolumeJob *restore; /* that has finished, or NULL */
     bool force, plan_only, from_files, with_data;
+    bool is_automatic; /* it undoes the caller's own change, so the plan needs no review */
 };
 
 /* Asks for a dry run if `plan` is NULL, and otherwise for exactly that plan. */
@@ -144,8 +145,9 @@ static int plan_execute(struct rollback *r, Plan **plan) {
         bool submits = !(*plan)->n_obstacles && !r->plan_only;
         const uint64_t revision = (*plan)->revision;
         StackHistory *history = NULL;
-        plan_print(c, *plan);
-        int rc = (*plan)->n_warnings ? reverted_secrets_confirm(c, r->secrets.confirmed || !submits) : 0;
+        bool reviews = !r->is_automatic || !submits;
+        if (reviews) plan_print(c, *plan);
+        int rc = reviews && (*plan)->n_warnings ? reverted_secrets_confirm(c, r->secrets.confirmed || !submits) : 0;
         if (rc || !submits) return rc;
         rc = plan_submit(r, *plan);
         if (rc != ERR_EXISTS || c->sent || !c->ticket || attempt == ORDER_ATTEMPTS) return rc;
@@ -242,6 +244,20 @@ static int rollback(struct rollback *r, const char *operand) {
     service_say(c, "stack %s: %s", plan->stack,
                 plan->changed ? "accepted; conclave stack history shows the progress" : "unchanged");
     return 0;
+}
+
+int stack_roll_back(const struct stack_ref *stack, uint64_t revision) {
+    static struct rollback r;
+    r = (struct rollback){.client = {.o = stack->client->o, .role = stack->role, .says_on_stderr = true},
+                          .project.client = &r.client,
+                          .secrets.confirmed = true,
+                          .is_automatic = true,
+                          .to = revision};
+    r.client.o.output = OUTPUT_TABLE;
+    arena_init(&r.client.arena, CLIENT_ANSWER_MAX);
+    int rc = rollback(&r, stack->name);
+    project_done(&r.project);
+    return service_client_end(&r.client, rc);
 }
 
 CLI_COMMAND(
