@@ -125,7 +125,7 @@ def test_hetzner_needs_no_vrrp_and_a_read_only_token_is_reported_before_it_is_ne
 
         replace_token = f"HCLOUD_TOKEN={cloud.read_only_token} conclave proxy up --cloud hetzner"
         user.run(replace_token, "HTTP 403", "rolled back", status=1)
-        user.run(f"HCLOUD_TOKEN={cloud.token} conclave proxy up -d --cloud hetzner", f"{KEEPALIVED}: unchanged")
+        user.run("conclave proxy up", f"{KEEPALIVED}: unchanged")
         settled(hosts)
 
         user.run(f"{replace_token} --detach")

@@ -68,13 +68,15 @@ static void setting_export(const struct example *e, const char *name, const char
     CHECK(setenv(name, given ? given : example_variable(e->stored, name), true) == 0);
 }
 
-/* Makes a secret external, so that the deployment uses the stored value. */
+/* Makes a secret external, so that the deployment uses the stored value. After a rollback, the latest version is the
+ * one that did not work. */
 static void secret_keep(struct example *e, const char *name) {
     struct stack_value **value = &e->project.stack.values;
     while (*value && strcmp((*value)->name, name) != 0)
         value = &(*value)->next;
     CHECK(*value);
     *value = (*value)->next;
+    e->up.values.keeps_external = true;
 }
 
 /* ---- the new settings ---- */

@@ -227,6 +227,14 @@ static const struct stack_value *value_of(struct service_client *c, const struct
     return empty;
 }
 
+/* Returns the version that the deployed service uses, or else the planned one. */
+static uint32_t deployed_version(const struct planned_value *p, const ServiceView *before) {
+    const Conclave__Services__SecretUse *use;
+    for (size_t i = 0; before && (use = spec_secret(service_wanted(before).spec, i)); i++)
+        if (!strcmp(use->name, p->name) && use->has_version) return use->version;
+    return (uint32_t)p->version;
+}
+
 int values_plan(struct service_client *c, struct values_plan *plan, const struct stack *stack,
                 const struct compose_service *service, const ServiceView *before) {
     const char *role = service->role ? service->role : before ? before->services[0]->role : "*";
@@ -239,6 +247,7 @@ int values_plan(struct service_client *c, struct values_plan *plan, const struct
         bool shipped = p->value && (use->seed || spec_file_is_keepable(service->spec, use));
         use->has_version = true;
         use->version = shipped ? shipped_version(c, p, service->name, use, before) : (uint32_t)p->version;
+        if (!p->value && plan->keeps_external) use->version = deployed_version(p, before);
         if (use->version != p->version) continue;
         struct planned_use *one = arena_alloc(&c->arena, sizeof *one);
         CHECK(one);

@@ -9,6 +9,7 @@
 
 struct values_plan { /* begins as all zeros, and lives in the client's arena */
     struct planned_value *first;
+    bool keeps_external; /* a service keeps its version of an external value, even if a later one exists */
 };
 
 /* The callback `stat` of a stack's host, for this machine's files. */
