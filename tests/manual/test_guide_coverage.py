@@ -24,7 +24,7 @@ TYPED_BY = {
     "DUMP-BACKUPS.md": "containers/test_backups.py",
     "FLOATING-IP.md": "containers/test_proxy.py",
     "HTTPS.md": "containers/test_https.py",
-    "TUTORIAL.md": "containers/tutorial.py",
+    "TUTORIAL.md": "lib/tutorial_steps.py",
 }
 # The sections that docker_and_ipv6.py types.
 DOCKER_SECTIONS = {"CLIENT-IMAGE.md": "Run the client", "FIREWALLS.md": "Share a host with Docker"}
