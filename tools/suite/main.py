@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""usage: ./dev test [quick | checks | changed [PATH...] | all | release | unmeasured] [--list] [--fresh]
+"""usage: ./dev test [quick | checks | changed [PATH...] | all | release | unmeasured]
+                  [--list] [--fresh] [--only PATTERN]
        ./dev test AREA... [OPTION...]
 
   (no word)   one build, all unit tests, and a part of each other kind of test
@@ -11,6 +12,7 @@
   unmeasured  the programs of CI that have no cost yet; ./dev costs --record then saves their costs
   --list      print the chosen programs, and run nothing
   --fresh     changed, all and release leave out what has passed on the same files; this runs it again
+  --only      run only the programs whose AREA/NAME matches this regular expression; a later run keeps their passes
   AREA        every program of these areas; options behind a single area go to its runner, such as --only PATTERN
               for integration, tsan, asan-clusters, system, kernels and qemu
 
@@ -19,6 +21,7 @@ import dataclasses
 import fcntl
 import itertools
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -54,6 +57,20 @@ class Request:
     options: list[str] = dataclasses.field(default_factory=list)    # For the runner of a single area.
     only_list: bool = False
     fresh: bool = False
+    pattern: re.Pattern[str] = re.compile("")      # Selects a part of the mode's programs.
+
+
+def take_pattern(words: list[str]) -> re.Pattern[str]:
+    """Removes --only and its value from the words."""
+    if "--only" not in words:
+        return re.compile("")
+    at = words.index("--only")
+    try:
+        pattern = re.compile(words.pop(at + 1))
+    except (IndexError, re.error) as error:
+        raise UsageError("--only requires a valid regular expression, such as '^kernels/'") from error
+    del words[at]
+    return pattern
 
 
 def parse(arguments: list[str]) -> Request:
@@ -74,11 +91,12 @@ def parse(arguments: list[str]) -> Request:
         return Request("areas", words, [] if options == ["--list"] else options, options == ["--list"])
     request = Request(only_list="--list" in arguments, fresh="--fresh" in arguments)
     rest = [word for word in arguments if word not in ("--list", "--fresh")]
+    request.pattern = take_pattern(rest)
     if rest and rest[0] in MODES:
         request.mode = rest.pop(0)
     for word in rest:
         if word.startswith("-"):
-            raise UsageError(f"'{word}' is neither --list nor --fresh; other options go behind a single area")
+            raise UsageError(f"'{word}' is not --list, --fresh or --only; other options go behind a single area")
         if request.mode != "changed":
             raise UsageError(f"'{word}' cannot stand here: ./dev test --help shows the forms")
     request.words = rest
@@ -169,7 +187,9 @@ def test(request: Request) -> int:
     changed = changed_files(request, tree)
     budget = Budget(table, inputs)
     selected = choose(request, table, inputs, budget, changed or [])
-    chosen = [one for one in everything if one in selected]
+    chosen = [one for one in everything if one in selected and request.pattern.search(str(one))]
+    if selected and not chosen:
+        raise UsageError(f"no program matches '{request.pattern.pattern}'; omit --only and add --list to see them")
     if request.only_list:
         print(*chosen, sep="\n", end="\n" * bool(chosen), file=sys.__stdout__)
         return 0
@@ -191,6 +211,8 @@ def test(request: Request) -> int:
     if earlier := [one for one in chosen if one not in due]:
         notes.append(f"Passed earlier on the same files, and not run again: {counted(earlier, everything)}. "
                      "--fresh runs them.")
+    if len(chosen) < len(selected):
+        notes.append(f"This is a partial run: --only matches {len(chosen)} of {len(selected)} programs.")
     if request.mode in ("default", "quick"):
         left_out = [one for one in everything if one not in selected and one.area not in EMULATED_AREAS]
         notes.append(f"Left out: {counted(left_out, everything)}. ./dev test changed adds what your change can break, "

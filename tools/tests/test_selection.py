@@ -253,6 +253,15 @@ def test_a_second_run_repeats_only_what_failed_or_has_changed(project):
     assert project.ran(*everything, "--fresh") == project.ran("sim") == ["compiled", "first", "second"]
 
 
+def test_a_run_in_parts_keeps_the_passes_of_each_part(project):
+    everything = "changed", "tests/CMakeLists.txt"
+    assert project.ran(*everything, "--only", "^sim/sec") == ["second"]
+    assert "--only matches 1 of 3 programs" in project.said
+    assert project.ran(*everything) == ["compiled", "first"]
+    for wrong in ["third"], ["("], []:
+        assert "--only" in project.run("./dev", "test", "release", "--only", *wrong, status=64).stderr
+
+
 def test_a_skip_is_not_remembered_as_a_pass(project):
     project.write("tests/first/run.py", PROJECT["tests/first/run.py"] + "print('[  SKIPPED ] needs_root')\n")
     assert project.ran("changed", "src/pool", status=1) == ["first", "second"]
