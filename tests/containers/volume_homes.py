@@ -23,6 +23,21 @@ services:
 volumes:
   {volume}: {declared}
 """
+PAIR = """
+x-database: &database
+  image: {image}
+  command: [sh, -c, "echo row >>/data/rows; exec sleep 999"]
+  stop_grace_period: 1s
+services:
+  left: {{<<: *database, volumes: ["left:/data"]}}
+  right: {{<<: *database, volumes: ["right:/data"]}}
+  report:
+    image: {image}
+    command: [cat, /left/rows, /right/rows]
+    volumes: ["left:/left:ro", "right:/right:ro"]
+    x-schedule: {{cron: "0 3 29 2 *"}}
+volumes: {{left: {{}}, right: {{}}}}
+"""
 QUICK = ("--set", "stop_grace_period=1s", "--set", "deploy.update_config.monitor=0s", "--wait", "2m")
 
 
@@ -65,6 +80,19 @@ class Homes:
                 self.cluster.cli(self.cluster.admin, "volume", "rm", name, "--machine", one["machine"], timeout=PATIENCE)
             return not self._volumes(name)
         wait_until(f"{name} is removed", PATIENCE, removed)
+
+    def a_drain_keeps_the_volumes_of_a_job_together(self):
+        (WHERE / "pair.yaml").write_text(PAIR.format(image=self.image))
+        self._typed("up", "-p", "pair", WHERE / "pair.yaml")
+        home = self._home("pair_left")
+        self._typed("agent", "drain", home, "--move-volumes", "--wait")
+        check(self._home("pair_left") == self._home("pair_right") != home, "the drain has separated the volumes")
+        self._typed("job", "run", "pair-report")
+        self._prints("pair-report", "row")
+        self._typed("agent", "undrain", home)
+        self._typed("down", "-p", "pair", WHERE / "pair.yaml")
+        for name in "pair_left", "pair_right":
+            self._remove(name)
 
     def each_version_sees_all_earlier_rows(self):
         shop = self._file("shop", "rows")

@@ -10,6 +10,7 @@
 #include "scheduler/agents/points.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/agents/volume_orders.h"
+#include "scheduler/planner/drain_group.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/replica_verdict.h"
 #include "scheduler/state/volumes/inventory.h"
@@ -241,27 +242,34 @@ static const struct volume *drained_volume(const struct state *state, const stru
     return next ? next : first;
 }
 
-/* That of its secondary; or else, of the next machines that fit, the one with the fewest volumes. */
+static bool target_fits(struct agents *a, const struct volume *volume, const struct agent *agent) {
+    const struct service *misfit;
+    return placement_of_volume(a->lead->state, volume, agent, agents_offerable(a, agent->number), &misfit).misfit ==
+           MISFIT_NONE;
+}
+
+/* Prefers the machine of the volume's secondary, and then that of the volumes that are mounted with it. Otherwise, it
+ * takes the one with the fewest volumes among the next machines that fit, if possible with room for the whole group. */
 static const struct agent *target_choose(struct agents *a, struct agent_link *l, const struct volume *volume) {
     const struct state *state = a->lead->state;
     const struct agent *best = volume_secondary(state, volume);
-    const struct service *misfit;
-    uint32_t fewest = UINT32_MAX;
-    if (best &&
-        placement_of_volume(state, volume, best, agents_offerable(a, best->number), &misfit).misfit == MISFIT_NONE)
-        return best;
+    struct drain_group group;
+    uint32_t lowest_cost = UINT32_MAX;
+    if (best && target_fits(a, volume, best)) return best;
+    drain_group_find(state, volume, &group);
+    if (group.destination && target_fits(a, volume, group.destination)) return group.destination;
     best = NULL;
     for (unsigned n = 0; n < TARGETS_MAX; n++) {
         const struct agent *agent = state_agent_next(state, l->volumes.target);
         l->volumes.target = agent ? agent->number : 0;
         if (!agent) break;
         const struct volume_list *there = state_volumes_of(state, agent);
-        if ((there ? there->count : 0) >= fewest ||
-            placement_of_volume(state, volume, agent, agents_offerable(a, agent->number), &misfit).misfit !=
-                MISFIT_NONE)
-            continue;
+        uint32_t cost = there ? there->count : 0;
+        if (cost >= lowest_cost || !target_fits(a, volume, agent)) continue;
+        if (!drain_group_fits(state, &group, agent)) cost += AGENT_VOLUMES_MAX + 1;
+        if (cost >= lowest_cost) continue;
         best = agent;
-        fewest = there ? there->count : 0;
+        lowest_cost = cost;
     }
     return best;
 }

@@ -31,13 +31,13 @@ static uint64_t root_make(struct mount_groups *groups, const struct volume_list 
     return root;
 }
 
-/* Joins the replicated volumes of the service with `*first`, which the first of them sets. */
+/* Joins the volumes of the service with `*first`, which the first of them sets. */
 static void mounts_join(struct mount_groups *groups, const struct state *state, const struct service *service,
                         const struct volume_list **first) {
     const struct policy *policy = &state_version(state, service->version)->policy;
     for (uint32_t i = 0; i < policy->mount_count; i++) {
         const struct volume_list *family = state_family(state, service_role(state, service), policy->mounts[i].name);
-        if (!family || !family->replicated) continue;
+        if (!family || !(family->replicated || groups->has_local_volumes)) continue;
         if (!*first) *first = family;
         if (family == *first) continue;
         uint64_t root = root_make(groups, *first);
@@ -66,6 +66,23 @@ void mount_groups_refresh(struct mount_groups *groups, const struct state *state
     groups->due_ms = now_ms + REFRESH_MS;
     for (const struct service *s = NULL; groups->replicated > 1 && (s = state_service_next(state, s ? s->number : 0));)
         service_join(groups, state, s);
+}
+
+void mount_groups_read_all(struct mount_groups *groups, const struct state *state) {
+    mount_groups_clear(groups);
+    groups->has_local_volumes = true;
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
+        service_join(groups, state, s);
+}
+
+const struct volume_list *mount_groups_next(const struct mount_groups *groups, const struct state *state,
+                                            const struct volume *volume, uint64_t *cursor) {
+    const uint64_t root = root_find(groups, volume->family);
+    while (root && slab_next(&groups->parents, *cursor + 1, cursor)) {
+        const struct volume_list *family = state_volume(state, *cursor)->family;
+        if (root_find(groups, family) == root) return family;
+    }
+    return NULL;
 }
 
 bool mount_groups_join(const struct mount_groups *groups, const struct volume *a, const struct volume *b) {
