@@ -130,6 +130,11 @@ def check_views(trial: Trial, stack: Stack) -> None:
         raise Violation("truth", "ps and stack ls disagree", describe(trial, stack))
 
 
+def names_as_affected(alert: str, service: str) -> bool:
+    """docs/reference/ALERT-RULES.md#alert-grouping: the alert for a cause covers the services that it lists."""
+    return bool(re.search(rf"Affected: .* {re.escape(service)}[ ,]", alert))
+
+
 def watch_outage(trial: Trial, stack: Stack) -> None:
     """Returns once the site works, or has a problem and an alert."""
     client, began, web = trial.clients[stack.app.name], time.monotonic(), f"{stack.app.name}-web"
@@ -140,9 +145,10 @@ def watch_outage(trial: Trial, stack: Stack) -> None:
         trial.forget_leader()
         if not trial.services(stack).get("web", {}).get("trouble"):
             raise Violation("truth", "a site fails its clients and has no problem", describe(trial, stack))
-        if ("service", web) not in trial.alerts():
-            rule = "separation" if ("cluster", "") in trial.alerts() else "truth"
-            raise Violation(rule, "a site fails its clients and has no alert", describe(trial, stack))
+        alerts = trial.alerts()
+        if ("service", web) not in alerts and not any(names_as_affected(text, web) for text in alerts.values()):
+            rule = "separation" if ("cluster", "") in alerts else "truth"
+            raise Violation(rule, "a site fails its clients and has no alert", f"{describe(trial, stack)}\n{alerts}")
 
     try:
         trial.eventually(check, OUTAGE_SECONDS)

@@ -138,7 +138,11 @@ class Trial:
         services = self.services(stack).items()
         return {name: (one["version"], one["count"], one["stopped"]) for name, one in services}
 
-    def alerts(self) -> set[tuple[str, str]]:
-        """The kind and name of each alert that the webhook has received, and that is not resolved."""
-        last = {(one["kind"], one["name"]): one["event"] for one in self.webhook.tried(200)}
-        return {key for key, event in last.items() if event in ("began", "improved")}
+    def alerts(self) -> dict[tuple[str, str], str]:
+        """The messages of each alert that the webhook has received, and that is not resolved, by kind and name."""
+        found: dict[tuple[str, str], str] = {}
+        for one in self.webhook.tried(200):
+            earlier = found.pop((one["kind"], one["name"]), "")
+            if one["event"] in ("began", "improved"):
+                found[one["kind"], one["name"]] = f"{earlier}{one['message']}\n"
+        return found

@@ -25,6 +25,17 @@ def remove_old_directories(turn: Turn) -> None:
                 turn.run(f"volume rm {volume(turn, database)} --machine {one['machine']}")
 
 
+def bring_together(turn: Turn) -> bool:
+    """docs/reference/STORAGE.md#volume-moves: a job needs its volumes on one machine. Returns whether they are."""
+    if len({home(turn, database) for database in turn.app.databases}) == 1:
+        return True
+    if turn.strict:
+        remove_old_directories(turn)
+        turn.stack.disrupt(Guarantee.WEB)
+        turn.stack.clean &= turn.run(f"volume move {volume(turn, 'db2')} {home(turn)}").ok
+    return turn.strict
+
+
 @action("volume move, volume rm", weight=2, needs=("db",))
 def move_volume(turn: Turn) -> None:
     database = turn.pick(*turn.app.databases)

@@ -4,6 +4,7 @@
 import re
 from typing import Any
 
+from product.actions.volumes import bring_together
 from product.applications import BASE_IMAGE
 from product.catalog import action
 from product.model import Violation
@@ -15,6 +16,8 @@ def run_reader(turn: Turn) -> None:
     def last_run() -> Any:
         return turn.trial.services(turn.stack).get("reader", {}).get("last_run", {})
 
+    if not bring_together(turn):
+        return
     turn.expect("the previous run ends", lambda: last_run().get("result") not in ("waiting", "running"))
     before = last_run()
     turn.change(f"job run {turn.app.name}-reader")
