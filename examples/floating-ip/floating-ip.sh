@@ -113,6 +113,7 @@ delivery_watch() {
 
 # A failed check only lowers the priority, so some host holds the address even if no host can reach the proxy.
 # A packet with a TTL of 1 is not forwarded by another host, so it reaches only a proxy on this host.
+# socat limits the time to connect. The longer timeout gives an overloaded host time to start socat.
 # When a partition ends, two hosts announce the address, and an ARP cache can keep the one that then yields. The holder
 # therefore repeats its announcement every second.
 config_print() {
@@ -129,11 +130,13 @@ global_defs {
 }
 vrrp_script proxy_reachable {
     script "$connect,ttl=64"
+    timeout 5
     weight 50
     fall 3
 }
 vrrp_script proxy_local {
     script "$connect,ttl=1"
+    timeout 5
     weight 50
     fall 3
 }
