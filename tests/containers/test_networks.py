@@ -382,6 +382,17 @@ def test_what_others_remove_is_repaired(hosts, harm):
     assert wait_until("an answer", PATIENCE, lambda: who(hosts.agents[0].host, timeout=1), 0.2)[1] == "one"
 
 
+def test_the_gateway_of_a_block_that_the_host_has_lost_is_removed(hosts):
+    """A forgotten host returns with such an address. Peers have no route to it, so it must not be a source."""
+    agent, stale = hosts.agents[0], "198.51.100.1/32"
+    show = "ip", "-o", "-4", "address", "show", "cnv-tunnel"
+    own = hosts.on(agent, *show).split()[3]
+    changes = f"add {stale}", f"delete {own}", f"replace {own}"
+    hosts.on(agent, "sh", "-c", "; ".join(f"ip address {change} dev cnv-tunnel" for change in changes))
+    wait_until("the address is removed", PATIENCE, lambda: stale not in hosts.on(agent, *show), 0.2)
+    assert wait_until("an answer", PATIENCE, lambda: who(agent.host, timeout=1), 0.2)[1] == "one"
+
+
 def test_a_firewall_that_drops_forwarded_packets_is_named(hosts):
     hosts.on(hosts.agents[0], "iptables", "-P", "FORWARD", "DROP")
     hosts.alarm("NETWORK_FORWARD_DROPPED")

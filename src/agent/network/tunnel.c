@@ -36,15 +36,31 @@ static bool is_predecessor(const struct tunnel *t, const struct topology *p, con
     return false;
 }
 
+static bool is_own_block(const struct tunnel *t, const struct topology *p, const struct peer_block *block) {
+    return block && block->host == p->host && !is_predecessor(t, p, block);
+}
+
+/* The device outlives this process and its views, so only the kernel knows all of its addresses. A leftover would be
+ * the source of pings and masqueraded connections, and no peer would have a route back to it. */
+static void stale_addresses_remove(const struct tunnel *t, int fd, const struct topology *p) {
+    struct ifaddrs *all = NULL;
+    if (getifaddrs(&all) != 0) return;
+    for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
+        if (!i->ifa_addr || i->ifa_addr->sa_family != AF_INET || strcmp(i->ifa_name, INTERFACE_TUNNEL) != 0) continue;
+        struct sockaddr_in in;
+        memcpy(&in, i->ifa_addr, sizeof in);
+        const uint32_t address = ntohl(in.sin_addr.s_addr);
+        if (!is_own_block(t, p, topology_peer(p, address))) (void)interface_address_remove(fd, t->index, address);
+    }
+    freeifaddrs(all);
+}
+
 /* Adding comes first, because a device that loses its last address also loses its routes. Returns an errno. */
 static int addresses_follow(const struct tunnel *t, int fd, const struct topology *p) {
     int sys = 0;
     for (size_t i = 0; !sys && i < p->peer_count; i++)
-        if (p->peers[i].host == p->host && !is_predecessor(t, p, &p->peers[i]))
-            sys = interface_address_add(fd, t->index, gateway_of(p->peers[i].block));
-    for (size_t i = 0; !sys && i < p->peer_count; i++)
-        if (p->peers[i].host == p->host && is_predecessor(t, p, &p->peers[i]))
-            (void)interface_address_remove(fd, t->index, gateway_of(p->peers[i].block));
+        if (is_own_block(t, p, &p->peers[i])) sys = interface_address_add(fd, t->index, gateway_of(p->peers[i].block));
+    if (!sys) stale_addresses_remove(t, fd, p);
     return sys;
 }
 
@@ -306,7 +322,6 @@ static int routes_follow(struct tunnel *t, int fd, const struct topology *p, str
         const struct peer_block *old = &t->routed[n];
         const struct peer_block *now = topology_peer(p, old->block);
         if (now && now->host == old->host) continue;
-        if (old->host == p->host) (void)interface_address_remove(fd, t->index, gateway_of(old->block));
         if (peer_is_remote(p, old))
             tunnel_route_remove(fd, t->index, old->block, host_is_known(p, old->host) ? 0 : old->host);
     }
