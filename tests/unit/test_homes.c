@@ -7,6 +7,7 @@
 #include "scheduler/agents/volume_orders.h"
 #include "scheduler/planner/copy_launch.h"
 #include "scheduler/planner/placement.h"
+#include "scheduler/reader/services/diagnosis.h"
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "volume_random.h"
@@ -733,6 +734,28 @@ static void a_directory_on_an_ephemeral_agent_is_not_claimed_and_ends_with_it(vo
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+static bool db_is_stuck(void) {
+    struct soft soft = {.cluster_ms = state_cluster_ms(rig.w.state)};
+    struct diagnosis d;
+    int64_t budget = 1000;
+    diagnose(&(struct view){.state = rig.w.state, .soft = &soft}, state_service_by_name(rig.w.state, DB), &budget, &d);
+    bool stuck = d.stuck;
+    diagnosis_done(&d);
+    return stuck;
+}
+
+/* A client asks right after its change, which can be before the planner's next step. */
+static void a_corrected_update_is_not_reported_as_stuck(void **unused) {
+    (void)unused;
+    uint32_t home = db_start();
+    put(DB, 1, SPEC("v2", ",'constraints':['node.hostname == nowhere']"));
+    assert_true(db_is_stuck());
+    assert_int_equal(rig_put(&rig, DB, 1, SPEC("v3", "")), OUTCOME_OK);
+    assert_false(db_is_stuck());
+    rig_run(&rig, 20000);
+    assert_int_equal(runs_on(DB, 1), home);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_copy_stays_through_all_that_its_owner_does),
@@ -763,6 +786,7 @@ int main(void) {
         TEST(volumes_of_one_copy_move_together),
         TEST(a_restore_from_before_a_move_never_starts_the_old_directory),
         TEST(a_volume_is_followed_through_forgotten_moves_and_conversions),
+        TEST(a_corrected_update_is_not_reported_as_stuck),
         TEST(only_an_ephemeral_agent_leaves_and_not_for_a_reboot),
         TEST(a_home_that_is_marked_later_keeps_its_copy_and_does_not_leave),
         TEST(a_directory_on_an_ephemeral_agent_is_not_claimed_and_ends_with_it),
