@@ -92,21 +92,6 @@ static bool is_overdue(const struct exam *e, const struct slot *slot) {
            e->view->soft->cluster_ms >= slot->replace_ms + e->wanted->policy.rollback.deadline_ms;
 }
 
-/* Whether the slot is about to give up its version for a newer one. Its obstacles then say nothing about the update. */
-static bool is_overtaken(const struct exam *e, const struct slot *slot) {
-    const struct state *state = e->view->state;
-    if (slot->version == e->service->version) return false;
-    if (slot->old_task && !slot->move_for && !copy_unreachable(state, slot->old_task)) return true;
-    return slot_step(state, slot, e->view->soft->cluster_ms) == STEP_retarget;
-}
-
-/* Whether the slot needs a new copy, or would stop its old one for it, and its volumes hold that up. */
-static bool is_homebound(const struct exam *e, const struct slot *slot, const struct home *home) {
-    const struct state *state = e->view->state;
-    if (home->kind == HOME_ANY || (slot->task && !copy_unreachable(state, slot->task))) return false;
-    return !is_overtaken(e, slot) && home_wait_say(e->view, slot, home, NULL) != HOME_WAIT_NONE;
-}
-
 /* A run that only waits for the one before it does not count. */
 static bool awaits_lock(const struct exam *e, const struct slot *slot) {
     const struct state *state = e->view->state;
@@ -162,7 +147,7 @@ static void slot_examine(struct exam *e, const struct slot *slot) {
         return;
     }
     const struct home home = placement_home(state, slot);
-    if (is_homebound(e, slot, &home)) {
+    if (slot_is_homebound(e->view, slot, &home)) {
         finding_add(&e->homebound, slot);
         return;
     }

@@ -11,6 +11,7 @@
 #include "scheduler/state/backups/backups.h"
 #include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/services/displaced.h"
+#include "scheduler/state/services/service_steps.h"
 
 #define SAY(...) (ret ? (void)buf_printf(ret, __VA_ARGS__) : (void)0)
 
@@ -384,4 +385,17 @@ enum home_wait home_wait_say(const struct view *view, const struct slot *slot, c
     if (!earlier) return misfit_say(view, slot, home, why, ret);
     SAY("%s has not exited yet", earlier->id);
     return HOME_WAIT_PASSES;
+}
+
+/* Whether the slot is about to give up its version for a newer one. Its obstacles then say nothing about the update. */
+static bool is_overtaken(const struct view *view, const struct slot *slot) {
+    const struct state *state = view->state;
+    if (slot->version == state_service(state, slot->service)->version) return false;
+    if (slot->old_task && !slot->move_for && !copy_unreachable(state, slot->old_task)) return true;
+    return slot_step(state, slot, view->soft->cluster_ms) == STEP_retarget;
+}
+
+bool slot_is_homebound(const struct view *view, const struct slot *slot, const struct home *home) {
+    if (home->kind == HOME_ANY || (slot->task && !copy_unreachable(view->state, slot->task))) return false;
+    return !is_overtaken(view, slot) && home_wait_say(view, slot, home, NULL) != HOME_WAIT_NONE;
 }

@@ -31,6 +31,8 @@ enum home_wait {
  * `ret` may be NULL. */
 enum home_wait home_wait_say(const struct view *view, const struct slot *slot, const struct home *home,
                              struct buf *ret);
+/* Whether the slot needs a new copy, or would stop its old one for it, and its volumes hold that up. */
+bool slot_is_homebound(const struct view *view, const struct slot *slot, const struct home *home);
 /* The same for a slot that a restore holds (slot_is_held). */
 enum home_wait hold_say(const struct state *state, const struct slot *slot, struct buf *ret);
 /* Says why a copy that writes does not leave its machine. */
