@@ -46,3 +46,21 @@ def test_only_a_rollback_raises_the_alarm(c):
     run_task(c, "third")
     master_disks.restart(c)
     wait_until("the next leader raises it too", WAIT_S, lambda: ALARM in json.dumps(c.status()))
+
+
+def test_a_health_report_that_the_masters_have_lost_is_repeated(c, tmp_path):
+    def copies() -> list:
+        return json.loads(c.conclave("ps", "db", "-o", "json", timeout=WAIT_S).stdout or "{}").get("copies", [])
+
+    gate = tmp_path / "healthy"
+    check = "--health-cmd", f"test -e {gate}", "--health-interval", "200ms", "--set", "healthcheck.retries=9999"
+    c.conclave("run", "-d", "--name", "db", *check, "exec sleep 4711", status=0, timeout=WAIT_S)
+    [copy] = wait_until("the copy runs", WAIT_S, lambda: [x for x in copies() if x.get("state") == "TASK_RUNNING"])
+    master_disks.snapshot(c)
+    gate.touch()
+    wait_until("the copy is ready", WAIT_S, lambda: any(one["ready"] for one in copies()))
+
+    master_disks.await_witness(c)
+    master_disks.restart(c, from_snapshot=True)
+    ready = wait_until("the copy is ready again", WAIT_S, lambda: [one["task"] for one in copies() if one["ready"]])
+    assert ready == [copy["task"]]

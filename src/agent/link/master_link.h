@@ -55,7 +55,8 @@ struct master_link_options {
     void (*on_linked)(void *ctx, bool linked);
     /* Sees each frame before on_order. Returns true if nothing is left to do for on_order. May be NULL. */
     bool (*on_urgent)(void *ctx, uint16_t type, const uint8_t *payload, size_t len);
-    void (*on_welcome)(void *ctx); /* a leader has us; its fence is on disk */
+    /* A leader has us; its fence is on disk. `rolled_back`: the masters have lost entries that this agent has seen. */
+    void (*on_welcome)(void *ctx, bool rolled_back);
     void (*on_lost)(void *ctx);    /* and not any more */
     /* A leader has accepted the agent on a link to this numeric address. It precedes on_level. May be NULL. */
     void (*on_accepted)(void *ctx, const struct address *master);

@@ -67,12 +67,12 @@ static bool on_urgent(void *ctx, uint16_t type, const uint8_t *payload, size_t l
     return true;
 }
 
-static void on_welcome(void *ctx) {
+static void on_welcome(void *ctx, bool rolled_back) {
     struct uplink *u = ctx;
     const struct fence *fence = &u->options.store->fence;
     engine_report_all(u->engine);
     renewal_welcome(&u->renewal);
-    if (u->incarnation != fence->incarnation) engine_report_again(u->engine);
+    if (rolled_back || u->incarnation != fence->incarnation) engine_report_again(u->engine);
     u->incarnation = fence->incarnation;
 }
 

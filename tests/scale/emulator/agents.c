@@ -87,7 +87,8 @@ static bool measure(void *ctx, struct host_meter *meter, struct host_use *ret) {
     return true;
 }
 
-static void on_welcome(void *ctx) {
+static void on_welcome(void *ctx, bool rolled_back) {
+    (void)rolled_back;
     welcome_count++;
     welcomed_ms = now_ms();
     tasks_report_again(ctx);
