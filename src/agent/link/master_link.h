@@ -57,7 +57,7 @@ struct master_link_options {
     bool (*on_urgent)(void *ctx, uint16_t type, const uint8_t *payload, size_t len);
     /* A leader has us; its fence is on disk. `rolled_back`: the masters have lost entries that this agent has seen. */
     void (*on_welcome)(void *ctx, bool rolled_back);
-    void (*on_lost)(void *ctx); /* and not any more */
+    void (*on_lost)(void *ctx); /* The link to that leader has ended. */
     /* A leader has accepted the agent on a link to this numeric address. It precedes on_level. May be NULL. */
     void (*on_accepted)(void *ctx, const struct address *master);
     /* Another process has this agent's identity. `is_clone`: the leader says that it is on another machine, which
