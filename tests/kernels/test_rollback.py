@@ -22,7 +22,7 @@ def unknown(site) -> set[str]:
 
 
 def roll_back_and_keep_both(site) -> None:
-    master_disks.restart(site, from_snapshot=True)
+    master_disks.restart(site.cluster, from_snapshot=True)
     until("the masters have seen the replicas",
           lambda: "(2 in the cluster)" in " ".join(alarms(site).split()) or not all(map(has_image, site.machines)))
     assert all(map(has_image, site.machines))
@@ -38,7 +38,7 @@ def site_at_level_4(tmp_path):
 
 def test_replicas_outlive_their_record(site):
     keeper = Keeper(site)
-    master_disks.snapshot(site)
+    master_disks.snapshot(site.cluster)
     keeper.up(REPLICATED)
     keeper.run("echo first >rows; sync -f .")
     sides(site, VOLUME)
@@ -67,7 +67,7 @@ def test_outdated_records_follow_the_replicas(site):
     def write_and_roll_back(row: str) -> None:
         rows.append(row)
         keeper.run(f"echo {row} >>rows; sync -f .")
-        master_disks.restart(site, from_snapshot=True)
+        master_disks.restart(site.cluster, from_snapshot=True)
 
     def rows_remain() -> None:
         def read() -> str:
@@ -79,7 +79,7 @@ def test_outdated_records_follow_the_replicas(site):
 
     site.do("config", "set", "level", "5")
     keeper.up("{}")
-    master_disks.snapshot(site)
+    master_disks.snapshot(site.cluster)
     keeper.up(REPLICATED)
     primary, secondary = sides(site, VOLUME)
     write_and_roll_back("replicated")
@@ -87,14 +87,14 @@ def test_outdated_records_follow_the_replicas(site):
     keeper.up(REPLICATED)
     rows_remain()
 
-    master_disks.snapshot(site)
+    master_disks.snapshot(site.cluster)
     site.do("volume", "move", VOLUME, secondary.name)
     sides(site, VOLUME)
     write_and_roll_back("moved")
     assert sides(site, VOLUME) == (secondary, primary)
     rows_remain()
 
-    master_disks.snapshot(site)
+    master_disks.snapshot(site.cluster)
     keeper.up("{x-replicated: false}")
     until("the replicas are gone", lambda: not any(map(has_image, site.machines)))
     write_and_roll_back("local")
@@ -105,7 +105,7 @@ def test_outdated_records_follow_the_replicas(site):
     keeper.down()
     secondary.kill_agent()
     site.do("volume", "rm", VOLUME)
-    master_disks.restart(site)
+    master_disks.restart(site.cluster)
     secondary.start_agent()
     until("the replicas are gone", lambda: not any(map(has_image, site.machines)))
     assert not volume(site, VOLUME)
@@ -118,7 +118,7 @@ def test_a_recreated_volume_replaces_the_record_of_its_predecessor(site):
     sides(site, VOLUME)
     keeper.down()
     old = volume(site, VOLUME)
-    master_disks.snapshot(site)
+    master_disks.snapshot(site.cluster)
     site.do("volume", "rm", VOLUME)
     keeper.up(REPLICATED)
     sides(site, VOLUME)
@@ -126,7 +126,7 @@ def test_a_recreated_volume_replaces_the_record_of_its_predecessor(site):
     sides(site, VOLUME)
     keeper.run("echo recreated >rows; sync -f .")
 
-    master_disks.restart(site, from_snapshot=True)
+    master_disks.restart(site.cluster, from_snapshot=True)
     until("the masters have seen the replicas", lambda: unknown(site) == {"h1", "h2"})
     site.do("volume", "rm", VOLUME)
     until("the new volume is adopted", lambda: not unknown(site))
