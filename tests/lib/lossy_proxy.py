@@ -17,6 +17,8 @@ from secured import SecuredCluster
 PATIENCE = 120
 # Dry runs change nothing. The other requests carry data to an agent, and do not reach the log.
 PASSED = re.compile(rb'dry_run(=1|":true)|^/conclave/v1/(exec|images/upload|volumes/archive)')
+# This changes no state. Every response that discloses the recovery key has its own audit entry.
+AUDITED_READ = "backup_key_reveal"
 
 
 @dataclasses.dataclass
@@ -100,7 +102,7 @@ class LossyProxy(Proxy):
     def applied(self) -> list[str]:
         """The commands of the user that have changed the state."""
         body = request(self.cluster.leading().host, "GET", "/conclave/v1/audit", timeout=PATIENCE)[2]
-        entries = json.loads(body)["entries"]
+        entries = [one for one in json.loads(body)["entries"] if one["action"] != AUDITED_READ]
         return [f"{one['position']} {one['action']}" for one in entries if one["principal"] == self.user]
 
     def change(self, method: str, target: str, body: bytes, headers: dict) -> tuple | None:
