@@ -126,6 +126,7 @@ def maintenance(cluster: Shop, tab) -> list:
 
 
 def trouble(cluster: Shop, tab) -> list:
+    tab.go("overview")
     cluster.add_trouble()
     cluster.crash(cluster.leading())
     cluster.change("PUT", "config", {"agent_timeout_ms": 5000})
