@@ -146,8 +146,13 @@ def recover_host(turn: Turn, owners: list[Turn]) -> None:
     trial.get("backups/recovery")  # It waits for an election.
     for owner, database in lost:
         trial.clients[owner.app.name].release_rows(database, began)
-    if turn.run("backup restore --missing --yes").ok and any(home(*one) == machine.name for one in lost):
+    recovery = turn.run("backup restore --missing --yes")
+    if recovery.ok and any(home(*one) == machine.name for one in lost):
         raise Violation("success", "a recovery leaves a volume on the lost machine")
+    # docs/reference/OFFER-OPERATIONS.md: forgetting a machine releases its dynamic reservations.
+    for (_, subject), fact in trial.facts.items():
+        if subject == f"reservation on {machine.name}":
+            fact.record(recovery, None)
     machine.power_on()
     trial.eventually(lambda: rules.check_members(trial))
     for owner, marker in zip(owners, markers, strict=True):

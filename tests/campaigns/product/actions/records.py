@@ -83,9 +83,9 @@ def configure(turn: Turn) -> None:
 
 @action("reservation add, reservation release", scope="cluster", rivals=("reserve",))
 def reserve(turn: Turn) -> None:
-    target = f"{turn.trial.hosts.machines[0].name} green"
-    choices = (f"reservation add {target} mem:64", True), (f"reservation release {target}", None)
-    set_record(turn, "reservation", lambda: bool(find(turn, "reservations", role="green")) or None, *choices)
+    host = turn.trial.hosts.machines[0].name
+    choices = (f"reservation add {host} green mem:64", True), (f"reservation release {host} green", None)
+    set_record(turn, f"reservation on {host}", lambda: bool(find(turn, "reservations", role="green")) or None, *choices)
 
 
 @action("user add, user import, user grant, user revoke, user token, user rm", scope="cluster", rivals=("guest",))
