@@ -37,7 +37,7 @@ class Host(SystemdHost):
 
     def serve(self, before: str = "") -> None:
         """Starts the README's service, and asks each copy."""
-        (line,) = (line for line, _ in Readme().session if line.startswith("conclave run"))
+        (line,) = (line for line, _ in Readme().session if line.startswith("conclave run --name web"))
         addresses = set(re.findall(r"[\d.]+:3[12]\d{3}\b", self.sh(before + line)))
         assert len(addresses) == 3
         for address in addresses:
