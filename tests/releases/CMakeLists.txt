@@ -25,6 +25,8 @@ endforeach()
 conclave_test(test_random_log SOURCES test_random_log.c LIBS conclave_state_world)
 target_compile_definitions(test_random_log PRIVATE KEPT_DIR="${CMAKE_CURRENT_BINARY_DIR}" "RELEASES=${initialisers}")
 
+conclave_test(test_stored_drill SOURCES test_stored_drill.c LIBS conclave_agent_drills)
+
 # For keep_random_log.sh. A release has this file too, so the name differs from that of the target that the script adds.
 add_executable(random_log_candidate EXCLUDE_FROM_ALL random_log_make.c)
 target_link_libraries(random_log_candidate PRIVATE conclave_command_make)
@@ -48,6 +50,7 @@ foreach(commit IN LISTS commits)
   endforeach()
 endforeach()
 
+conclave_pytest(releases_stored_faults stored_faults.py 600)
 conclave_pytest(releases_meanings meanings.py 600)
 conclave_pytest(releases_upgraded_stacks upgraded_stacks.py 600)
 

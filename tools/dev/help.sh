@@ -77,6 +77,7 @@ Fault injection and fuzzing:
                                 reshape           growth without the secondary, its move, and a slow conversion
                                 undo              snapshots, restores and the trash, with failovers
                                 backup            restoring a replicated volume from an off-site backup
+                                stored_replicas   replicas and restore points that a release has written
                                 stuck_io          alarm and failover for I/O that is stuck in DRBD
                                 losses            10 losses of the secondary under load, on both kernels
                                 upgrade           upgrade from and downgrade to 0.3.0
