@@ -14,7 +14,7 @@ import time
 
 import floating_ip
 import pytest
-from https_site import WRITTEN_BACK_S, guests, laptop, mirror, pebble  # noqa: F401
+from https_site import WAIT, WRITTEN_BACK_S, guests, laptop, mirror, pebble  # noqa: F401
 from images import Registry, tool
 from pebble import Pebble
 from replicated import PATIENCE_S, PAUSE_S, ready_copies
@@ -128,10 +128,10 @@ def test_the_site_returns_at_one_address_after_each_power_cut(registry, guests, 
     (home / "floating-ip.yaml").write_text(floating_ip.compose_file("acme/floating-ip"))
     shutil.copy(TOP / "tests/hosts/programs/failover.yaml", home / "compose.yaml")
     report("the hosts have joined")
-    laptop(f"FLOATING_IP={ADDRESS} conclave up floating-ip.yaml")
+    laptop(f"FLOATING_IP={ADDRESS} conclave up {WAIT} floating-ip.yaml")
     laptop("conclave user add proxy view | conclave secret set proxy-token")
-    laptop("conclave up examples/proxy/compose.yaml")
-    assert f"at https://{SITE}/" in laptop("conclave up")
+    laptop(f"conclave up {WAIT} examples/proxy/compose.yaml")
+    assert f"at https://{SITE}/" in laptop(f"conclave up {WAIT}")
     customers = Customers(pebble)
     customers.start()
     customers.await_order(first)

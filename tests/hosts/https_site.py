@@ -33,6 +33,8 @@ SITE = "visits.example.com"
 PROJECT = TOP / "tests/hosts/programs/visits"
 MIRROR = '[[registry]]\nlocation = "docker.io"\n[[registry.mirror]]\nlocation = "{}"\ninsecure = true\n'
 WRITTEN_BACK_S = 40     # Traefik does not sync its certificates, so they are safe only after the kernel's half minute.
+# The laptop has the real clock. On a busy machine, the 10 minutes that `up` waits by default are 2 on a guest's clock.
+WAIT = "--wait 1h"
 
 
 @pytest.fixture
@@ -198,8 +200,8 @@ def test_the_site_is_up_in_four_commands_and_outlives_each_host(guests, laptop, 
     site.until(first, "the webhook's first message", lambda: webhook.last_event("webhook") == "test")
 
     laptop("conclave user add proxy view | conclave secret set proxy-token")
-    laptop("conclave up examples/proxy/compose.yaml")
-    assert f"at https://{SITE}/" in laptop("conclave up visits/compose.yaml")
+    laptop(f"conclave up {WAIT} examples/proxy/compose.yaml")
+    assert f"at https://{SITE}/" in laptop(f"conclave up {WAIT} visits/compose.yaml")
     site.await_whole()
 
     for guest in guests:

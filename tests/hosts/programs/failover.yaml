@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # An ordinary Compose file with one Conclave key. Redis has only the VOLUME of its image.
 name: store
-x-failover: {volume-size: 256M}
+x-failover: {volume-size: 128M}
 
 services:
   web:
