@@ -221,6 +221,35 @@ static void v1_tells_whose_memory_ran_out(void **state) {
     (void)close(watch);
 }
 
+/* Creates a task that was killed below its own limit, under a combined limit of 300 MB. */
+static void v1_killed_task_make(struct cgroup *group, const char *failures, const char *combined_peak) {
+    files_make("task", "memory.limit_in_bytes");
+    file_make("memory.memsw.limit_in_bytes", "314572800\n");
+    file_make("memory.memsw.failcnt", failures);
+    file_make("memory.memsw.max_usage_in_bytes", combined_peak);
+    assert_int_equal(cgroup_open(group, spec_of(1, "memory"), &err), 0);
+    file_make("task/memory.oom_control", "oom_kill_disable 0\nunder_oom 0\noom_kill 1\n");
+    file_make("task/memory.max_usage_in_bytes", "30000000\n");
+}
+
+static void v1_ignores_an_old_combined_peak_if_failures_are_counted(void **state) {
+    (void)state;
+    struct cgroup group;
+    v1_killed_task_make(&group, "7\n", "314572800\n");
+    assert_int_equal(group.ops->oom(&group), CGROUP_OOM_HOST);
+    file_make("memory.memsw.failcnt", "8\n");
+    assert_int_equal(group.ops->oom(&group), CGROUP_OOM_AGENT);
+}
+
+static void v1_uses_the_combined_peak_if_failures_are_not_counted(void **state) {
+    (void)state;
+    struct cgroup group;
+    v1_killed_task_make(&group, "0\n", "200000000\n");
+    assert_int_equal(group.ops->oom(&group), CGROUP_OOM_HOST);
+    file_make("memory.memsw.max_usage_in_bytes", "314572800\n");
+    assert_int_equal(group.ops->oom(&group), CGROUP_OOM_AGENT);
+}
+
 /* Where a child of `group` finds itself. */
 static void place_read(const struct cgroup *group, char *ret, size_t size) {
     int fds[2];
@@ -349,6 +378,8 @@ int main(void) {
         T(v2_finds_and_resizes_the_group_of_an_older_agent),
         T(v2_tells_whose_memory_ran_out),
         T(v1_tells_whose_memory_ran_out),
+        T(v1_ignores_an_old_combined_peak_if_failures_are_counted),
+        T(v1_uses_the_combined_peak_if_failures_are_not_counted),
         T(v2_that_is_not_delegated_gives_a_notice_and_no_limits),
         T(v1_takes_the_controllers_that_are_there),
         T(a_task_and_all_tasks_leave_processes_to_the_host),

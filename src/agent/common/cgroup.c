@@ -187,8 +187,17 @@ static uint64_t all_ran_out(const struct cgroup *c) {
     return keyed_number(text, "oom");
 }
 
+/* Some kernels, such as Linux 6.18, never increment memory.memsw.failcnt. On those, only the peak shows that the tasks
+ * reached their combined limit. The counter is preferred because the peak may predate this task. */
+static bool v1_limit_reached_uncounted(const struct cgroup *c) {
+    const struct cgroup_part *dir = c->version == 1 ? part_dir(c, CGROUP_MEMORY) : NULL;
+    if (!dir || file_read_u64(dir, "../memory.memsw.failcnt") > 0) return false;
+    uint64_t peak = file_read_u64(dir, "../memory.memsw.max_usage_in_bytes");
+    return peak + LIMIT_NEAR_BYTES >= memory_limit_read(dir, "../memory.memsw.limit_in_bytes");
+}
+
 static enum cgroup_oom oom_above(const struct cgroup *c) {
-    return all_ran_out(c) > c->all_ran_out ? CGROUP_OOM_AGENT : CGROUP_OOM_HOST;
+    return all_ran_out(c) > c->all_ran_out || v1_limit_reached_uncounted(c) ? CGROUP_OOM_AGENT : CGROUP_OOM_HOST;
 }
 
 static bool v1_killed(const struct cgroup *c) {
