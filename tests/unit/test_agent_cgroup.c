@@ -250,6 +250,17 @@ static void v1_uses_the_combined_peak_if_failures_are_not_counted(void **state) 
     assert_int_equal(group.ops->oom(&group), CGROUP_OOM_AGENT);
 }
 
+static void v1_ignores_the_combined_peak_if_an_outer_group_ran_out(void **state) {
+    (void)state;
+    struct cgroup group;
+    v1_killed_task_make(&group, "0\n", "314572800\n");
+    group.outer_watch_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    assert_int_equal(group.ops->oom(&group), CGROUP_OOM_AGENT);
+    assert_int_equal(eventfd_write(group.outer_watch_fd, 1), 0);
+    assert_int_equal(group.ops->oom(&group), CGROUP_OOM_HOST);
+    (void)close(group.outer_watch_fd);
+}
+
 /* Where a child of `group` finds itself. */
 static void place_read(const struct cgroup *group, char *ret, size_t size) {
     int fds[2];
@@ -380,6 +391,7 @@ int main(void) {
         T(v1_tells_whose_memory_ran_out),
         T(v1_ignores_an_old_combined_peak_if_failures_are_counted),
         T(v1_uses_the_combined_peak_if_failures_are_not_counted),
+        T(v1_ignores_the_combined_peak_if_an_outer_group_ran_out),
         T(v2_that_is_not_delegated_gives_a_notice_and_no_limits),
         T(v1_takes_the_controllers_that_are_there),
         T(a_task_and_all_tasks_leave_processes_to_the_host),

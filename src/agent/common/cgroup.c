@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <ftw.h>
 #include <linux/sched.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -188,10 +189,12 @@ static uint64_t all_ran_out(const struct cgroup *c) {
 }
 
 /* Some kernels, such as Linux 6.18, never increment memory.memsw.failcnt. On those, only the peak shows that the tasks
- * reached their combined limit. The counter is preferred because the peak may predate this task. */
+ * reached their combined limit. The peak may predate this task, so it is ignored if the counter works or if a cgroup
+ * above the agent's tasks ran out of memory. */
 static bool v1_limit_reached_uncounted(const struct cgroup *c) {
+    struct pollfd outer = {.fd = c->outer_watch_fd, .events = POLLIN};
     const struct cgroup_part *dir = c->version == 1 ? part_dir(c, CGROUP_MEMORY) : NULL;
-    if (!dir || file_read_u64(dir, "../memory.memsw.failcnt") > 0) return false;
+    if (!dir || file_read_u64(dir, "../memory.memsw.failcnt") > 0 || poll(&outer, 1, 0) > 0) return false;
     uint64_t peak = file_read_u64(dir, "../memory.memsw.max_usage_in_bytes");
     return peak + LIMIT_NEAR_BYTES >= memory_limit_read(dir, "../memory.memsw.limit_in_bytes");
 }
@@ -232,19 +235,26 @@ static enum cgroup_oom v2_oom(struct cgroup *c) {
     return keyed_number(text, "oom") > 0 ? CGROUP_OOM_LIMIT : oom_above(c);
 }
 
-int cgroup_oom_watch(struct cgroup *c) {
+/* Returns an eventfd that fires when the cgroup that owns these files, or an ancestor, runs out of memory; or -1. */
+static int watch_open(const struct cgroup_part *dir, const char *oom_control, const char *event_control) {
     char path[CGROUP_PATH_MAX + 64], order[32];
-    const struct cgroup_part *dir = c->version == 1 ? part_dir(c, CGROUP_MEMORY) : NULL;
-    if (!dir) return -1;
-    int control = openat(dir->fd, file_at(path, dir, "memory.oom_control"), O_RDONLY | O_CLOEXEC);
+    int control = openat(dir->fd, file_at(path, dir, oom_control), O_RDONLY | O_CLOEXEC);
     if (control < 0) return -1;
     int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     (void)snprintf(order, sizeof order, "%d %d", fd, control);
-    if (fd >= 0 && file_write(dir, "cgroup.event_control", order) == 0)
-        c->watch_fd = fd;
-    else if (fd >= 0)
+    if (fd >= 0 && file_write(dir, event_control, order) != 0) {
         (void)close(fd);
+        fd = -1;
+    }
     (void)close(control);
+    return fd;
+}
+
+int cgroup_oom_watch(struct cgroup *c) {
+    const struct cgroup_part *dir = c->version == 1 ? part_dir(c, CGROUP_MEMORY) : NULL;
+    if (!dir) return -1;
+    c->watch_fd = watch_open(dir, "memory.oom_control", "cgroup.event_control");
+    c->outer_watch_fd = watch_open(dir, "../../memory.oom_control", "../../cgroup.event_control");
     return c->watch_fd;
 }
 
@@ -419,7 +429,7 @@ static void part_add(struct cgroup *c, const char *entry) {
 }
 
 static void parts_take(struct cgroup *c, const struct spec *spec) {
-    *c = (struct cgroup){.ops = &none_ops, .version = spec->cgroup_version, .watch_fd = -1};
+    *c = (struct cgroup){.ops = &none_ops, .version = spec->cgroup_version, .watch_fd = -1, .outer_watch_fd = -1};
     for (size_t i = 0; i < spec->cgroup_n; i++)
         part_add(c, spec->cgroups[i]);
     if (c->n > 0) c->ops = c->version == 1 ? &v1_ops : &v2_ops;

@@ -75,6 +75,7 @@ struct cgroup { /* of one task, in the shim; the fields are private */
     } part[SPEC_CGROUPS_MAX];
     bool promised[CGROUP_CONTROLLERS]; /* The agent has found this controller, so its limits must be set. */
     int watch_fd;                      /* cgroup_oom_watch */
+    int outer_watch_fd;                /* fires when a cgroup above all tasks runs out of memory */
     bool watch_fired;
     uint64_t all_ran_out; /* how often all tasks together had met their limit before this one began */
 };
