@@ -1,6 +1,6 @@
 # Conclave: one binary, built from small libraries whose arrows point down only (docs/internals/ARCHITECTURE.md, "Directories").
 cmake_minimum_required(VERSION 3.25)
-project(conclave VERSION 0.5.0 LANGUAGES C DESCRIPTION "A highly available cluster scheduler on a replicated log")
+project(conclave VERSION 0.6.0 LANGUAGES C DESCRIPTION "A highly available cluster scheduler on a replicated log")
 
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Debug, Release or RelWithDebInfo" FORCE)

@@ -29,7 +29,7 @@
 
 /* The newest feature level of this source; level_max() says what the program that is running can apply. Everything that
  * changes what apply does, and every new field of a snapshot record, is behind a level (level.h). */
-#define STATE_LEVEL_MAX 5
+#define STATE_LEVEL_MAX 6
 /* Raise this whenever state_hash would give the same state a different hash. */
 #define STATE_HASH_KIND 4
 
