@@ -19,6 +19,9 @@ static void an_alarm_counts_from_the_level_that_brought_it(void **unused) {
                 {"AGENTS_BRAKE", 3},
                 {"VOLUME_WAITS", 3},
                 {"AGENT_CERTIFICATE_EXPIRED", 4},
+                {"BACKUP_CHECK_FAILED", 5},
+                {"HOST_DISK_FULL", 5},
+                {"VOTERS_NOT_SPREAD", 5},
                 {"OF_TOMORROW", STATE_LEVEL_MAX},
                 {"DISK", STATE_LEVEL_MAX},
                 {"SOFT", STATE_LEVEL_MAX}};
