@@ -157,6 +157,25 @@ if RELEASE.level >= 4:
         site.cli(*compose, "down")
 
 
+if RELEASE.level >= 5:
+
+    def test_a_volume_is_restored_from_a_snapshot_and_from_the_trash(site):
+        def shell(script: str) -> str:
+            return site.cli("task", "exec", "notes.1", "--", "sh", "-c", script).stdout
+
+        site.cli("run", "--name", "notes", *QUICK, "-v", "pad:/mnt", SLEEP)
+        shell("echo first >/mnt/note")
+        site.cli("volume", "snapshot", "pad")
+        shell("echo second >/mnt/note")
+        site.cli("volume", "restore", "pad")
+        assert shell("cat /mnt/note") == "first\n"
+        site.cli("down", "notes")
+        site.cli("volume", "rm", "pad", "--yes")
+        wait_until("the trash", PATIENCE, lambda: "trash" in site.cli("volume", "history", "pad").stdout, 0.1)
+        site.cli("volume", "restore", "pad")
+        assert [file.read_text() for file in site.where.glob("a1/volumes/*/pad/note")] == ["first\n"]
+
+
 def test_a_failed_update_names_its_cause(site):
     site.cli("run", "--name", "api", "--drain", "0s", SLEEP)
     assert re.search(r"version 2 has failed: .*\b9\b", site.error("update", "api", "exit 9"))

@@ -25,6 +25,7 @@ POINTS = {
     "backup": ("vault_notes", "schedule"),
     "trash": ("scrap", "removal"),
 }
+LOCAL_KINDS = "snapshot", "replaced", "trash"
 
 
 def fast_restic_use(cluster: SecuredCluster) -> None:
@@ -51,7 +52,7 @@ def note_write(cluster: SecuredCluster, text: str) -> None:
     cluster.must("exec", "-n", "vault-teller.1", "--", "/bin/busybox", "sh", "-c", f"echo {text} >/mnt/note")
 
 
-def notes(cluster: SecuredCluster, volume: str, agent: str = "a1") -> list[str]:
+def notes(cluster: SecuredCluster, volume: str, agent: str = "a*") -> list[str]:
     return [file.read_text().strip() for file in cluster.where.glob(f"{agent}/volumes/*/{volume}/note")]
 
 
@@ -117,22 +118,32 @@ def level_5_fill(cluster: SecuredCluster) -> None:
     cluster.must("volume", "snapshot", "vault_notes")
     note_write(cluster, "replaced")
     cluster.must("volume", "restore", "vault_notes", *WAIT, timeout=120)
-    for kind in "snapshot", "replaced", "trash":
+    for kind in LOCAL_KINDS:
         point_await(cluster, kind)
 
 
-def settings_check(cluster: SecuredCluster) -> None:
+def point_restore(cluster: SecuredCluster, kind: str) -> None:
+    """Restores the scene's restore point of this kind into a new volume."""
+    restored = f"from_{kind}"
+    cluster.must("volume", "restore", POINTS[kind][0], "--from", point_await(cluster, kind), "--as", restored, *WAIT)
+    equal(notes(cluster, restored), [kind], f"the data of the {kind}")
+
+
+def level_5_use(cluster: SecuredCluster) -> None:
+    """Checks after an upgrade that what level_5_fill has stored still works. Replaces no copy."""
     equal(cluster.must("config", "get", "trash_keep_ms").strip(), TRASH_KEEP_MS, "the time in the trash")
     equal(cluster.must("config", "get", "webhook_grouping").strip(), "1", "the grouping of alerts")
-    equal(cluster.must("backup", "key"), recovery_key_file(cluster).read_text(), "the recovery key")
     plan = cluster.must("up", "--plan", "-f", str(vault_file(cluster)))
     check(re.search(r"vault-teller\W.*unchanged", plan), plan)
+    current = notes(cluster, "vault_notes")
+    for kind in LOCAL_KINDS:
+        point_restore(cluster, kind)
+    equal(notes(cluster, "vault_notes"), current, "the data of the original volume")
 
 
-def points_restore(cluster: SecuredCluster) -> None:
-    """Restores each kind of restore point into a new volume."""
-    for kind, (volume, _) in POINTS.items():
-        copy = f"from_{kind}"
-        cluster.must("volume", "restore", volume, "--from", point_await(cluster, kind), "--as", copy, *WAIT)
-        equal(notes(cluster, copy), [kind], f"the data of the {kind}")
+def backup_use(cluster: SecuredCluster) -> None:
+    """Checks after an upgrade that the backup of backup_make can be restored, and that the target accepts another."""
+    equal(cluster.must("backup", "key"), recovery_key_file(cluster).read_text(), "the recovery key")
+    point_restore(cluster, "backup")
     equal(notes(cluster, "vault_notes"), ["current"], "the data of the original volume")
+    cluster.must("backup", "run", timeout=120)

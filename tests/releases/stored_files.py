@@ -23,7 +23,7 @@ from offsite_restore import master_restore
 from scene_level_2 import LINES, greetings, stack_file
 from scene_level_3 import level_3_use
 from scene_level_4 import level_4_use
-from scene_level_5 import notes, points_restore, recovery_key_file, settings_check, target_mount
+from scene_level_5 import backup_use, level_5_use, notes, recovery_key_file, target_mount
 from secured import SecuredCluster, run_directory
 
 
@@ -245,11 +245,10 @@ class StoredAtLevel5(StoredAtLevel4):
         target_mount(self._cluster)
         super().a_master_starts_on_the_directory_with_the_same_hash()
 
-    def the_settings_incidents_and_backups_are_kept(self) -> None:
+    def the_incidents_and_backups_are_kept(self) -> None:
         kinds = {record["kind"] for record in self._told["readings"]["state show --data-dir m1"]}
         equal({"idempotency_key", "point", "protection", "volume_job", "volume_job_item", "backup_target", "backup_repository",
                "cluster_backup", "image_backup", "incident_entry"} - kinds, set(), "kinds that the files lack")
-        settings_check(self._cluster)
         for told in self._told["incidents"]:
             found = ask(self._cluster, "incidents", str(told["id"]))
             contained({key: told[key] for key in ("id", "kind", "begun_wall_ms")}, found, "an incident")
@@ -257,11 +256,11 @@ class StoredAtLevel5(StoredAtLevel4):
         for told in self._told["backups"]:
             contained(told, listed.get(told["id"]), "a backup")
 
-    def each_kind_of_restore_point_is_listed_and_restored(self) -> None:
-        points_restore(self._cluster)
+    def the_settings_are_kept_and_each_kind_of_local_restore_point_is_restored(self) -> None:
+        level_5_use(self._cluster)
 
-    def the_repositories_accept_another_backup(self) -> None:
-        self._cluster.must("backup", "run", timeout=120)
+    def the_backup_of_a_volume_is_restored_and_the_repositories_accept_another(self) -> None:
+        backup_use(self._cluster)
 
     def the_off_site_backup_restores_the_cluster_state(self) -> None:
         """It uses only the target and the recovery key. The target is a fresh copy at another path."""
