@@ -9,7 +9,7 @@ Everyday commands:
   ./dev up                    build, start 3 masters and 3 agents on this machine, and run a first task
   ./dev build [PRESET...]     build into build/PRESET: dev trial release asan tsan coverage fuzz tidy (default: release)
   ./dev test quick            build, lint changed files, and run the unit tests and a short simulation
-  ./dev test                  test every feature area within 15 minutes
+  ./dev test                  test every feature area within 12 minutes
   ./dev test changed [PATH..] run the tests affected by changes since .ci/base, or by PATH; --list only lists them
   ./dev base [COMMIT]         record the base commit of your change in .ci/base
   ./dev format                format the C sources with clang-format
