@@ -8,8 +8,11 @@ bash tools/dev/deps.sh build unit bench
 [ "${1:-}" != output ] || bash tools/dev/deps.sh containers
 case ${1:-} in # The load programs are built with the tests.
 batch | output | nomad | swarm) ;;
-pause) bash tools/dev/deps.sh integration ;;
-backup) bash tools/dev/deps.sh integration containers hosts ;;
+pause) prepare_scripts tests/bench/pause.py ;;
+backup)
+    prepare_scripts tests/bench/backup.py
+    bash tools/dev/deps.sh hosts
+    ;;
 headline) build_preset dev commit_load ;;
 *) build_preset dev ;;
 esac

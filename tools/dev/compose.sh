@@ -5,10 +5,8 @@
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 if [[ ${1:-} == builds ]]; then
-    if [[ -z ${CONCLAVE_BIN:-} ]]; then
-        bash tools/dev/deps.sh build containers applications
-        build_release
-    fi
+    prepare_scripts tests/containers/test_builders_agree.py
+    [[ -n ${CONCLAVE_BIN:-} ]] || build_release
     bash tools/dev/deps.sh builders
     export CONCLAVE_PODMAN=1 PYTHONPATH=$CONCLAVE_TOP/tests/lib
     exec bash tools/dev/fixed_path.sh /usr/bin/python3 -B -m pytest -q -p no:cacheprovider \
@@ -17,6 +15,7 @@ fi
 bash tools/dev/deps.sh build
 build_preset release
 if [ "${1:-}" = upgraded ]; then
+    prepare_scripts tests/compose/upgraded.py
     CONCLAVE_BIN=$CONCLAVE_TOP/build/release/conclave exec python3 -B tests/compose/upgraded.py "${@:2}"
 fi
 CONCLAVE_BIN=$CONCLAVE_TOP/build/release/conclave exec python3 -B tests/compose/agree.py "$@"

@@ -6,10 +6,8 @@ source "$CONCLAVE_TOP/tools/dev/lib.sh"
     usage_error "say applications, crash_matrix, drills, encrypted_tunnel, failover, figures, first_pull," \
         "real_names, shop, shop_data, site_recovery, tenant_nginx, traefik, tunnel, tutorial or wagtail_site"
 [[ $1 != site_recovery || ${2:-} =~ ^(s3|sftp)$ ]] || usage_error "specify the storage: s3 or sftp"
-if [[ -z ${CONCLAVE_BIN:-} ]]; then # a binary that is given is used as it is
-    bash tools/dev/deps.sh build unit containers
-    build_release
-fi
+prepare_scripts "tests/containers/$1.py"
+[[ -n ${CONCLAVE_BIN:-} ]] || build_release # a binary that is given is used as it is
 python=python3
 if [[ $1 =~ ^(applications|drills|encrypted_tunnel|failover|first_pull|real_names|shop|shop_data|site_recovery|tenant_nginx|traefik|tunnel|tutorial|wagtail_site)$ ]]; then
     set=${1/tenant_nginx/applications}

@@ -15,9 +15,9 @@ asan)
     sanitizers_configure
     ;;
 integration)
-    bash tools/dev/deps.sh build unit integration browser roots java
-    for step in dev integration browser java systemd-root stack-host-root postgres; do bash tools/dev/prepare.sh "$step"; done
-    bash tools/dev/release.sh --guarded >/dev/null
+    bash tools/dev/deps.sh build unit
+    pattern=${2:-}
+    python3 -B tools/suite/prepare_for.py --integration "${pattern/#-*/}" # An option in its place prepares everything.
     ;;
 esac
 CONCLAVE_BIN=$CONCLAVE_TOP/build/dev/conclave exec python3 -B tools/dev/flaky.py "$@"

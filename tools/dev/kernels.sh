@@ -6,14 +6,14 @@ source "$CONCLAVE_TOP/tools/dev/lib.sh"
     usage_error "specify one test or measurement; './dev help' lists them"
 [[ ${CONCLAVE_KERNEL:-6.1} =~ ^6\.(1|12)$ ]] || usage_error "unknown kernel '$CONCLAVE_KERNEL'; set CONCLAVE_KERNEL to 6.1 or 6.12"
 [ "$(id -u)" = 0 ] || die "the network of the guests needs root"
-if [[ -z ${CONCLAVE_BIN:-} ]]; then # a binary that is given is used as it is
-    bash tools/dev/deps.sh build unit integration
-    build_preset dev
-    export CONCLAVE_BIN=$CONCLAVE_TOP/build/dev/conclave
+script=tests/kernels/test_${1/#life/volume_life}.py
+command=(-m pytest -s -p no:cacheprovider "$script")
+if [ ! -e "$script" ]; then
+    script=tests/kernels/figures.py
+    command=("$script" "$1")
 fi
-command=(tests/kernels/figures.py "$1")
-[ "$1" != life ] || command=(-m pytest -s -p no:cacheprovider tests/kernels/test_volume_life.py)
-[ ! -e "tests/kernels/test_$1.py" ] || command=(-m pytest -s -p no:cacheprovider "tests/kernels/test_$1.py")
+prepare_scripts "$script"
+use_dev_build
 # The guests end with this PID namespace, whatever happens.
 PYTHONPATH=$CONCLAVE_TOP/tests/lib exec unshare --pid --fork --mount-proc --kill-child \
     sh -c '"$@"; exit $?' sh /usr/bin/python3 -B "${command[@]}"

@@ -77,6 +77,19 @@ build_program() {
 # build_release: the program that packages, campaigns and benches take.
 build_release() { build_program release; }
 
+# prepare_scripts FILE...: installs and downloads all that these Python tests need, except Conclave itself.
+prepare_scripts() {
+    bash tools/dev/deps.sh build unit integration
+    python3 -B tools/suite/prepare_for.py --scripts "$@"
+}
+
+# use_dev_build [TARGET]: builds the preset dev and sets CONCLAVE_BIN, unless the caller has chosen a binary.
+use_dev_build() {
+    [ -z "${CONCLAVE_BIN:-}" ] || return 0
+    build_preset dev
+    export CONCLAVE_BIN=$CONCLAVE_TOP/build/dev/${1:-conclave}
+}
+
 # sanitizers_configure: sets the options with which the programs of the presets asan and tsan are tested.
 # By default ASan maps new shadow memory for each large block, and the tests of the store spend their time in page faults.
 sanitizers_configure() {

@@ -37,6 +37,7 @@ kernels)
     PYTHONPATH=tests/kernels /usr/bin/python3 -B -c \
         'from uml import kit; kit.kit(); kit.kit("apparmor"); list(map(kit.kernel, kit.KERNELS))'
     ;;
+uml-nftables) bash tools/dev/uml_nftables.sh >/dev/null ;;
 firewalls) [ "$(id -u)" != 0 ] || of_containers 'import host_firewalls; host_firewalls.root_make()' ;;
 shop-images) [ "$(id -u)" != 0 ] || bash tools/dev/shop.sh --images >/dev/null ;;
 traefik) # Without micromamba only the tests with Traefik fail, and they say what to install.

@@ -2,18 +2,12 @@
 # tools/dev/release.sh COMMIT: prints the path of the program of a released commit (docs/internals/FORMATS.md lists them). The
 # first call builds it from this repository's history, which takes a minute or more; after that it is kept in
 # build/releases/COMMIT. With --optimised after COMMIT it is compiled as users got it, for figures, and
-# its own loads are kept beside it. With --guarded in place of COMMIT it does so for each release of
-# tests/releases/releases.tsv.
+# its own loads are kept beside it.
 set -euo pipefail
 CONCLAVE_TOP=${CONCLAVE_TOP:-$(cd -P "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)}
 cd "$CONCLAVE_TOP"
 source tools/dev/lib.sh
 
-if [ "$*" = --guarded ]; then
-    mapfile -t commits < <(grep -v '^#' tests/releases/releases.tsv | cut -f1)
-    for commit in "${commits[@]}"; do bash tools/dev/release.sh "$commit"; done
-    exit
-fi
 [[ ($# -eq 1 || ${2:-} == --optimised) && $1 =~ ^[0-9a-f]{7,40}$ ]] || usage_error "release.sh takes the hash of one commit, such as e321a4b"
 commit=$1
 kept=$CONCLAVE_TOP/build/releases/$commit${2:+-optimised}

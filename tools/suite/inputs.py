@@ -27,23 +27,17 @@ def _ninja_paths(text: str) -> list[str]:
     return [re.sub(r"\$(.)", r"\1", word) for word in UNESCAPED_SPACE.split(text.strip()) if word not in ("|", "||")]
 
 
-class Inputs:
-    def __init__(self, top: Path, build: Path, tree: list[str], programs: list[Program]) -> None:
+class Sources:
+    """Follows the includes, imports and file names in source files. This needs no build."""
+
+    def __init__(self, top: Path, tree: list[str]) -> None:
         self.top, self.tree = top, frozenset(tree)
         self._by_ending: dict[str, list[str]] = collections.defaultdict(list)
         for name in (name for name in tree if name.startswith(KNOWN_BY_NAME)):
             parts = name.split("/")
             for start in range(len(parts)):
                 self._by_ending["/".join(parts[start:])].append(name)
-        self._steps: dict[str, tuple[list[str], str]] = {}      # For each output of ninja: its inputs and options.
-        for outputs, sources, variables in BUILD_STEP.findall((build / "build.ninja").read_text()):
-            step = _ninja_paths(sources), " ".join(OPTIONS.findall(variables))
-            self._steps.update(dict.fromkeys(_ninja_paths(outputs), step))
         self._mentioned = functools.cache(self._read_mentions)
-        self._built_from = functools.cache(self._follow_target)
-        self.named = functools.cache(self._follow_program)
-        self.own = functools.cache(self._own_files)
-        self._strays = self._adopt_strays(programs)
 
     def _resolve(self, mention: str, source: str) -> list[str]:
         beside = posixpath.normpath(posixpath.join(posixpath.dirname(source), mention))
@@ -64,7 +58,7 @@ class Inputs:
             mentions = INCLUDE.findall(text)
         return [found for mention in mentions for found in self._resolve(mention, name)]
 
-    def _closure(self, names: Iterable[str]) -> frozenset[str]:
+    def closure(self, names: Iterable[str]) -> frozenset[str]:
         found, waiting = set(), list(names)
         while waiting:
             name = waiting.pop()
@@ -73,10 +67,23 @@ class Inputs:
                 waiting += self._mentioned(name)
         return frozenset(found)
 
+
+class Inputs(Sources):
+    def __init__(self, top: Path, build: Path, tree: list[str], programs: list[Program]) -> None:
+        super().__init__(top, tree)
+        self._steps: dict[str, tuple[list[str], str]] = {}      # For each output of ninja: its inputs and options.
+        for outputs, sources, variables in BUILD_STEP.findall((build / "build.ninja").read_text()):
+            step = _ninja_paths(sources), " ".join(OPTIONS.findall(variables))
+            self._steps.update(dict.fromkeys(_ninja_paths(outputs), step))
+        self._built_from = functools.cache(self._follow_target)
+        self.named = functools.cache(self._follow_program)
+        self.own = functools.cache(self._own_files)
+        self._strays = self._adopt_strays(programs)
+
     def _follow_target(self, target: str) -> tuple[frozenset[str], str]:
         """The files from which ninja makes a target, and a digest of the commands with which it does."""
         if target not in self._steps:
-            return self._closure({target.removeprefix(f"{self.top}/")} & self.tree), ""
+            return self.closure({target.removeprefix(f"{self.top}/")} & self.tree), ""
         inputs, options = self._steps[target]
         parts = [self._built_from(name) for name in inputs]
         commands = hashlib.sha256(" ".join([options, *(digest for _, digest in parts)]).encode()).hexdigest()
@@ -86,7 +93,7 @@ class Inputs:
         """The files that a program's command leads to."""
         directories = tuple(f"{name}/" for name in program.files if name not in self.tree)
         data = [name for name in self.tree if name.startswith(directories)] if directories else []
-        return self._closure([*self.tree.intersection(program.files), *data]).union(
+        return self.closure([*self.tree.intersection(program.files), *data]).union(
             *(self._built_from(target)[0] for target in program.targets))
 
     def _adopt_strays(self, programs: list[Program]) -> dict[Program, frozenset[str]]:
@@ -103,7 +110,7 @@ class Inputs:
             if home and name.startswith(TEST_DIRECTORIES):
                 for program in homes[home]:
                     adopted[program].append(name)
-        return {program: self._closure(names) for program, names in adopted.items()}
+        return {program: self.closure(names) for program, names in adopted.items()}
 
     def of(self, program: Program) -> frozenset[str]:
         return self.named(program) | self._strays.get(program, frozenset())

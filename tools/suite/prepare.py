@@ -8,9 +8,10 @@ import re
 import subprocess
 import sys
 import time
+from collections.abc import Iterable
 from pathlib import Path
 
-from inputs import Inputs
+from inputs import Inputs, Sources
 from programs import Program
 from source_rules import TOP
 
@@ -23,8 +24,9 @@ LARGE = {
     "stack-host-root": re.compile(r"\bstack_host_root\("),
     "postgres": re.compile(r"^import postgres", re.M),
     "kernels": re.compile(r"^from uml\b", re.M),
+    "uml-nftables": re.compile(r"(?<!def )\bnftables_modules\("),
     "firewalls": re.compile(r"\broot_make\("),
-    "shop-images": re.compile(r"^from shop_hosts import", re.M),
+    "shop-images": re.compile(r'^from shop_hosts import|"tools/dev/shop\.sh"', re.M),
     "docker": re.compile(r"^from docker_engine import", re.M),
     "client-root": re.compile(r"^from client_image import", re.M),
     "old-nft": re.compile(r"\bold_nft\.sh"),
@@ -64,6 +66,10 @@ def _large_needs(name: str) -> set[str]:
     return {step for step, sign in LARGE.items() if sign.search(text)}
 
 
+def _large_steps(files: Iterable[str]) -> list[str]:
+    return sorted({step for name in files for step in _large_needs(name)})
+
+
 def _releases_used(program: Program) -> set[str]:
     """The releases that a program's own script asks for. If it computes the commit, that is in its name, or any."""
     rows = (TOP / "tests/releases/releases.tsv").read_text().splitlines()
@@ -94,13 +100,19 @@ def needs_of(programs: list[Program], inputs: Inputs, self_sufficient: set[Progr
     """self_sufficient: programs that are known to need nothing large, whatever their files mention."""
     areas = {program.area for program in programs}
     demanding = [one for one in programs if one.area in ("integration", "system") and one not in self_sufficient]
-    large = sorted({step for program in demanding for name in inputs.named(program) for step in _large_needs(name)})
+    large = _large_steps(name for program in demanding for name in inputs.named(program))
     clients = [program.name for program in programs if program.area == "clients"]
     return Needs(
         packages=sorted({PACKAGES[name] for name in (*areas, *large) if name in PACKAGES}),
         downloads=[[step] for step in (*sorted(areas & AREAS_WITH_DOWNLOADS), *large)]
         + ([["clients", *clients]] if clients else []),
         builds=builds_of(programs, self_sufficient))
+
+
+def needs_of_scripts(scripts: list[str], sources: Sources) -> Needs:
+    """What test scripts need when a ./dev command runs them directly. That command builds Conclave itself."""
+    large = _large_steps(sources.closure(scripts))
+    return Needs(sorted({PACKAGES[step] for step in large if step in PACKAGES}), [[step] for step in large], [])
 
 
 def step_title(*step: str) -> str:

@@ -135,6 +135,7 @@ class Guests(MachineBackend):
     ) -> None:
         assert enclosed.INSIDE in os.environ or not master_faults, "call testbed.guests.prepare() first"
         super().__init__(layout)
+        kernel(linux)  # Downloads are impossible once the process has entered the guests' network.
         root, kind = kit(*packages), SecuredCluster if layout.tls else Cluster
         flags = (*QUIET_MASTERS, *layout.master_flags) if master_faults else layout.master_flags
         self.cluster = kind(layout.where, layout.masters, 0, layout.resources, flags, net=NET, patient=patient)
