@@ -7,6 +7,7 @@ sys.path += [str(Path(__file__).resolve().parents[1] / directory) for directory 
 import root_label
 import tiers
 from budget import Budget
+from change import ChangeError
 from inputs import Inputs
 from programs import BUILD, every_program
 from selection import TABLE, Table, TableError
@@ -20,7 +21,7 @@ def main() -> int:
         table = Table((TOP / TABLE).read_text(), programs)
         faults = table.faults(tree) + tiers.faults(programs, inputs) + Budget(table, inputs).faults()
         faults += root_label.faults(programs, TOP)
-    except TableError as error:
+    except (TableError, ChangeError) as error:
         faults = [str(error)]
     print(*faults, f"selection: {len(programs)} programs, {len(faults)} faults", sep="\n")
     return 1 if faults else 0

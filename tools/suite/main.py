@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """usage: ./dev test [quick | checks | changed [PATH...] | all | release | unmeasured]
-                  [--list] [--fresh] [--only PATTERN]
+                  [--list] [--fresh] [--turn] [--only PATTERN]
        ./dev test AREA... [OPTION...]
 
   (no word)   one build, all unit tests, and a part of each other kind of test
@@ -12,6 +12,7 @@
   unmeasured  the programs of CI that have no cost yet; ./dev costs --record then saves their costs
   --list      print the chosen programs, and run nothing
   --fresh     changed, all and release leave out what has passed on the same files; this runs it again
+  --turn      changed also runs the programs whose turn it is in this submission, as CI does
   --only      run only the programs whose AREA/NAME matches this regular expression; a later run keeps their passes
   AREA        every program of these areas; options behind a single area go to its runner, such as --only PATTERN
               for integration, tsan, asan-clusters, system, kernels and qemu
@@ -57,6 +58,7 @@ class Request:
     options: list[str] = dataclasses.field(default_factory=list)    # For the runner of a single area.
     only_list: bool = False
     fresh: bool = False
+    with_turn: bool = False
     pattern: re.Pattern[str] = re.compile("")      # Selects a part of the mode's programs.
 
 
@@ -89,14 +91,16 @@ def parse(arguments: list[str]) -> Request:
         if options not in ([], ["--list"]) and len(words) > 1:
             raise UsageError("options go to one area: name it alone")
         return Request("areas", words, [] if options == ["--list"] else options, options == ["--list"])
-    request = Request(only_list="--list" in arguments, fresh="--fresh" in arguments)
-    rest = [word for word in arguments if word not in ("--list", "--fresh")]
+    request = Request(only_list="--list" in arguments, fresh="--fresh" in arguments, with_turn="--turn" in arguments)
+    rest = [word for word in arguments if word not in ("--list", "--fresh", "--turn")]
     request.pattern = take_pattern(rest)
     if rest and rest[0] in MODES:
         request.mode = rest.pop(0)
+    if request.with_turn and request.mode != "changed":
+        raise UsageError("--turn applies only to ./dev test changed")
     for word in rest:
         if word.startswith("-"):
-            raise UsageError(f"'{word}' is not --list, --fresh or --only; other options go behind a single area")
+            raise UsageError(f"'{word}' is not --list, --fresh, --turn or --only; other options follow a single area")
         if request.mode != "changed":
             raise UsageError(f"'{word}' cannot stand here: ./dev test --help shows the forms")
     request.words = rest
@@ -125,7 +129,7 @@ def choose(request: Request, table: Table, inputs: Inputs, budget: Budget, chang
     if request.mode == "quick":
         return table.groups["@quick"] | {one for one in table.for_change(changed, inputs) if one.area == "lint"}
     if request.mode == "changed":
-        return budget.fit(table.for_ci(changed, inputs), changed)
+        return budget.fit(budget.selection(changed, request.with_turn), changed)
     return table.groups[f"@{request.mode}"]
 
 
@@ -221,7 +225,7 @@ def test(request: Request) -> int:
         notes.append("This change can also break these slow programs, which ./dev test all or release runs: "
                      f"{counted([one for one in everything if one in slow], everything)}.")
     if request.mode == "changed" and (deferred := table.for_ci(changed or [], inputs) - selected):
-        notes.append(f"This change selects more than CI has time for (CONCLAVE_CI_SEED={budget.seed}). "
+        notes.append(f"This change selects more than CI has time for (turn {budget.turn}). "
                      "Run ./dev test all before you merge it. Not run: "
                      f"{counted([one for one in everything if one in deferred], everything)}.")
     TIMES.write_text("")

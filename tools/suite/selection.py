@@ -76,8 +76,11 @@ class Table:
         return self.groups.get("@slow", set())
 
     def for_ci(self, changed: Iterable[str], inputs: Inputs) -> set[Program]:
-        """What ./dev test changed runs. The search for leaked secrets follows any test that starts a cluster."""
-        chosen = self.for_change(changed, inputs) - self.slow
+        """What ./dev test changed runs, if there is time for it."""
+        return self.with_leak_search(self.for_change(changed, inputs) - self.slow)
+
+    def with_leak_search(self, chosen: set[Program]) -> set[Program]:
+        """The search for leaked secrets follows any test that starts a cluster."""
         clusters = any(one.area in CLUSTER_AREAS for one in chosen)
         return chosen | {one for one in self.programs if one.area == "secrets" and clusters}
 

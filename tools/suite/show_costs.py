@@ -7,6 +7,7 @@ from pathlib import Path
 sys.path += [str(Path(__file__).resolve().parents[1] / directory) for directory in (".", "dev")]
 import change
 import costs
+import rotation
 from budget import Budget
 from inputs import Inputs
 from prepare import run_step
@@ -16,17 +17,20 @@ from source_rules import TOP, tracked
 
 
 def print_estimate(budget: Budget, changed: list[str]) -> None:
-    selected = budget.table.for_ci(changed, budget.inputs)
+    selected = budget.selection(changed, with_turn=True)
     kept = budget.fit(selected, changed)
     steps = budget.steps(kept)
     for area in "prepare", *AREAS:
         if of_area := {name for name in steps if name.startswith(f"{area}/")}:
             print(f"{area:<13} {budget.seconds(of_area) / 60:5.1f} min")
     print(f"{'total':<13} {budget.seconds(steps) / 60:5.1f} min")
+    print(f"./dev test takes {budget.default_seconds() / 60:.1f} min of that, without downloads.")
     if dropped := selected - kept:
         required_s = budget.seconds(budget.steps(kept & budget.required))
-        print(f"The required programs take {required_s / 60:.1f} min. Rotation seed {budget.seed} drops "
+        print(f"The required programs take {required_s / 60:.1f} min. Turn {budget.turn} drops "
               f"{len(dropped)} of {len(selected)} programs.")
+        turns = (budget.seconds(budget.steps(budget.required | budget.due(turn))) for turn in range(rotation.TURNS))
+        print(f"With each turn's programs, they take {', '.join(f'{seconds / 60:.1f}' for seconds in turns)} min.")
     if unknown := sorted(steps.difference(budget.recorded)):
         print(f"Estimated, because no cost is recorded: {', '.join(unknown)}")
 
@@ -44,6 +48,7 @@ def main() -> int:
     inputs = Inputs(TOP, BUILD, tree, everything)
     try:
         changed = change.named(TOP, tree, arguments.paths) if arguments.paths else change.since_base(TOP, tree)
+        rotation.current_turn(TOP)
     except change.ChangeError as error:
         parser.error(str(error))
     if arguments.record:

@@ -7,6 +7,7 @@ import pytest
 
 sys.path[:0] = [str(Path(__file__).resolve().parents[1] / directory) for directory in (".", "dev", "suite")]
 import costs
+import rotation
 from budget import Budget
 from inputs import Inputs
 from programs import BUILD, every_program
@@ -19,6 +20,8 @@ KINDS = {
     "asan-clusters/sanitized_busy_cluster", "tsan/sanitized_busy_cluster", "integration/access_matrix",
     "integration/campaign_replicated", "integration/page", f"integration/releases_rolling_{LATEST_RELEASE}_mixed",
     "jepsen/run", "clients/pymesos-executor", "secrets/leak_search",
+    "integration/test_backup_smoke", "integration/test_drill_smoke", "integration/test_proxy_smoke",
+    "integration/test_idempotency", "integration/test_data_undo", "integration/test_point_crashes",
 }
 
 
@@ -36,41 +39,45 @@ def budget(suite):
     return made
 
 
-def steps(budget, seed, changed=frozenset()):
-    budget.seed = str(seed)
+def steps(budget, turn, changed=frozenset()):
+    budget.turn = turn
     return budget.steps(budget.fit(set(budget.eligible), changed))
 
 
-def test_a_change_of_every_file_fits_keeps_every_kind_and_rotates_through_all_programs(budget):
+def test_a_change_of_every_file_fits_keeps_every_kind_and_runs_each_program_within_one_rotation(budget):
     unseen = budget.steps(budget.eligible)
-    for seed in range(2000):
-        chosen = steps(budget, seed, budget.inputs.tree)
-        assert KINDS <= chosen and round(budget.seconds(chosen), 3) <= 45 * 60
+    for turn in range(rotation.TURNS):
+        chosen = steps(budget, turn, budget.inputs.tree)
+        assert KINDS <= chosen and budget.seconds(chosen) <= 55 * 60
         unseen -= chosen
-        if not unseen:
-            break
     assert not unseen
 
 
-def test_the_seed_determines_the_rotation(budget, suite, monkeypatch):
-    assert steps(budget, 1) == steps(budget, 1) != steps(budget, 2)
-    monkeypatch.setenv("CONCLAVE_CI_SEED", "chosen")
-    assert Budget(*suite).seed == "chosen"
+def test_submissions_that_select_nothing_also_run_each_program_within_one_rotation(budget):
+    unseen = budget.steps(budget.eligible)
+    for budget.turn in range(rotation.TURNS):
+        unseen -= budget.steps(budget.fit(budget.selection([], with_turn=True), []))
+    assert not unseen
+
+
+def test_the_manual_states_the_length_of_the_rotation():
+    assert f"within {rotation.TURNS} submissions" in (TOP / "docs/internals/TESTING.md").read_text()
 
 
 def test_changed_tests_and_programs_without_a_cost_come_first(budget):
     del budget.recorded["integration/test_networks"]
     changed = {"tests/containers/test_stacks.py", "tests/unit/test_store_damage.c", "tests/lib/cluster.py"}
     preferred = {"integration/test_networks", "integration/test_stacks", "asan/test_store_damage"}
-    assert all(preferred <= steps(budget, seed, changed) for seed in range(10))
+    assert all(preferred <= steps(budget, turn, changed) for turn in range(rotation.TURNS))
 
 
 @pytest.mark.parametrize(("step", "fault"), [
     ("prepare/asan", "the required programs exceed the time budget"),
-    ("prepare/release e321a4b", "integration/test_shutdown and its builds never fit"),
+    ("prepare/release e321a4b", "and the required programs exceed the time budget"),
+    ("jepsen/run", "@default exceeds the time budget of ./dev test"),
 ])
 def test_lint_reports_what_cannot_fit(budget, step, fault):
-    budget.recorded[step] = 45 * 60
+    budget.recorded[step] = 55 * 60
     assert fault in "\n".join(budget.faults())
 
 

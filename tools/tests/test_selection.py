@@ -47,6 +47,7 @@ src/pool
     first
     second
 """,
+    ".ci/submission": "1\n",
     "tests/allowed-skips": "",
     "tests/costs.tsv": "",
     "tests/standalone.txt": "",
@@ -132,10 +133,10 @@ def test_only_the_whole_suite_runs_a_slow_program(project):
 
 def test_only_a_selection_over_the_budget_leaves_programs_out_and_says_so(project):
     costs = "0\tprepare/dev\n0\tsim/compiled\n0\tsim/first\n{}\tsim/second\n"
-    project.write("tests/ci-costs.tsv", costs.format(2701))
+    project.write("tests/ci-costs.tsv", costs.format(3001))
     assert project.ran("changed", "src/pool") == ["first"]
     assert "Run ./dev test all before you merge it. Not run: sim/second." in " ".join(project.said.split())
-    project.write("tests/ci-costs.tsv", costs.format(2700))
+    project.write("tests/ci-costs.tsv", costs.format(3000))
     assert "sim/second" in project.selected("src/pool")
 
 
@@ -231,6 +232,31 @@ def test_a_base_inside_the_change_is_refused(project):
     assert "run ./dev base" in project.run("./dev", "test", "changed", status=64).stderr
     project.run("./dev", "base")
     assert project.selected() == ["sim/first", "sim/second"]
+
+
+def test_each_submission_runs_the_next_turn_whatever_it_changes(project):
+    numbers, turns_with_second = [], 0
+    for _ in range(6):
+        for _ in range(2):  # Repeating the command must not skip a turn.
+            project.run("./dev", "base", "HEAD")
+        project.touch("docs/PAGE.md")
+        project.commit()
+        numbers.append(int((project.top / ".ci/submission").read_text()))
+        turns_with_second += "sim/second" in project.selected("--turn")
+    assert numbers == [2, 3, 4, 5, 6, 7] and turns_with_second == 1
+    assert project.selected() == []
+
+
+def test_a_command_downloads_what_its_test_imports_before_it_starts_the_test(project):
+    project.write("tools/dev/prepare.sh", 'echo "prepared $*" >>order')
+    project.write("tests/kernels/test_failover.py", "import stage\n")
+    project.write("tests/kernels/stage.py", "from uml.site import Site\n")
+    for name in "id", "unshare":
+        project.write(f"bin/{name}", f'#!/bin/sh\necho 0\n[ {name} = id ] || echo started >>order\n')
+        (project.top / "bin" / name).chmod(0o755)
+    project.run("env", "CONCLAVE_BIN=given", f"PATH={project.top}/bin:{os.environ['PATH']}", "./dev", "kernels",
+                "failover")
+    assert (project.top / "order").read_text().splitlines()[-2:] == ["prepared kernels", "started"]
 
 
 def test_a_second_run_repeats_only_what_failed_or_has_changed(project):
