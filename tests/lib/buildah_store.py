@@ -3,6 +3,15 @@
 
 import os
 import pathlib
+import shutil
+
+BUILDER = """#!/bin/sh
+if [ -n "$BUILD_GATE" ] && [ "$1" = build ]; then
+    touch "$BUILD_GATE.reached"
+    until [ -e "$BUILD_GATE.open" ]; do sleep 0.3; done
+fi
+exec flock {lock} {buildah} "$@"
+"""
 
 
 def builder_set_up(where: pathlib.Path, driver: str = "vfs") -> None:
@@ -21,3 +30,9 @@ def builder_set_up(where: pathlib.Path, driver: str = "vfs") -> None:
         CONTAINERS_STORAGE_CONF=str(where / "storage.conf"),
         BUILDAH_ISOLATION="chroot",
     )
+
+
+def install_slow_builder(where: pathlib.Path) -> None:
+    """Wraps Buildah, so that a build with $BUILD_GATE waits until the gate is opened."""
+    (where / "bin/buildah").write_text(BUILDER.format(buildah=shutil.which("buildah"), lock=where / "lock"))
+    (where / "bin/buildah").chmod(0o755)

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ways to hold a command at a known point: a slow image build, and a lost response."""
+"""A proxy that loses a response, and holds the command at that point."""
 
-import pathlib
-import shutil
 import ssl
 from collections.abc import Callable
 
@@ -10,20 +8,6 @@ from cluster import Endpoint, request
 from lossy_proxy import PATIENCE, Proxy
 
 from product.trial import Trial
-
-BUILDER = """#!/bin/sh
-if [ -n "$BUILD_GATE" ] && [ "$1" = build ]; then
-    touch "$BUILD_GATE.reached"
-    until [ -e "$BUILD_GATE.open" ]; do sleep 0.3; done
-fi
-exec flock {lock} {buildah} "$@"
-"""
-
-
-def install_slow_builder(where: pathlib.Path) -> None:
-    """Wraps Buildah, so that a build with $BUILD_GATE waits until the gate is opened."""
-    (where / "bin/buildah").write_text(BUILDER.format(buildah=shutil.which("buildah"), lock=where / "lock"))
-    (where / "bin/buildah").chmod(0o755)
 
 
 def issue_proxy_certificate(trial: Trial) -> None:

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Every application part of the product campaign, as one small static program.
+/* Every application part of the campaigns `product` and `against`, as one small static program.
  *
  *   part db               stores rows in /data/rows: "put N" syncs a row, and "rows" lists them
  *   part web              "info" returns the release, build and secret; "HOST REQUEST" is forwarded to a database
@@ -8,6 +8,8 @@
  *   part check            the health check of a server
  *   part read FILE...     prints files
  *   part write FILE TEXT  replaces a file
+ *   part fill FILE MB     allocates a file
+ *   part watch FILE       runs while the file exists, and then fails
  *
  * A request is one line on a new TCP connection. A complete response ends with "ok". $DELAY postpones the start by that
  * many seconds, and $FLAW is "crash", "unhealthy" or "exit". */
@@ -60,6 +62,21 @@ static bool store(const char *path, int mode, const char *text) {
     if (!stored) perror(path);
     if (file >= 0) close(file);
     return stored;
+}
+
+static bool fill(const char *path, const char *megabytes) {
+    int file = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0644);
+    if (file < 0) return false;
+    int error = posix_fallocate(file, 0, (off_t)strtoul(megabytes, NULL, 10) << 20);
+    if (error) dprintf(STDERR_FILENO, "%s: %s\n", path, strerror(error));
+    close(file);
+    return !error;
+}
+
+static int watch(const char *path) {
+    while (access(path, F_OK) == 0)
+        sleep(1);
+    return 3;
 }
 
 static bool call(const char *host, const char *request, int output) {
@@ -131,6 +148,8 @@ int main(int argc, char **argv) {
     signal(SIGCHLD, SIG_IGN);
     if (!strcmp(part, "check")) return has_flaw("unhealthy") || !call("127.0.0.1", "info", STDOUT_FILENO);
     if (!strcmp(part, "write") && argc == 4) return !store(argv[2], O_TRUNC, argv[3]);
+    if (!strcmp(part, "fill") && argc == 4) return !fill(argv[2], argv[3]);
+    if (!strcmp(part, "watch") && argc == 3) return watch(argv[2]);
     if (!strcmp(part, "read")) {
         for (int i = 2; i < argc; i++)
             if (!transfer(open(argv[i], O_RDONLY), STDOUT_FILENO)) return 1;

@@ -7,7 +7,7 @@ import filecmp
 import pathlib
 from typing import Any
 
-from buildah_store import builder_set_up
+from buildah_store import builder_set_up, install_slow_builder
 from cluster import BINARY
 from testbed import Testbed
 from testbed.installed import Installed
@@ -18,7 +18,7 @@ from product.actions.backups import check_next_backup
 from product.actions.deployments import repair
 from product.applications import compile_part
 from product.catalog import ACTIONS, FAULTS
-from product.interference import install_slow_builder, issue_proxy_certificate
+from product.interference import issue_proxy_certificate
 from product.model import Guarantee, Stack, Violation
 from product.plan import TENANTS, Plan, Round, Step
 from product.trial import Trial
