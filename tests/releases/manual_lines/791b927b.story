@@ -265,7 +265,7 @@ type conclave volume history shop_orders
 do for file in ../10.0.0.?/conclave-agent/volumes/*/shop_orders/schema; do echo mistake >>"$file"; done
 type conclave volume restore shop_orders
   then schema-is shop_orders 1
-word POINT = conclave volume snapshot shop_orders --json | grep -oP '"point": *"\K[^"]+'
+word POINT = conclave volume snapshot shop_orders --json 2>/dev/null | grep -oP '"point": *"\K[^"]+'
 type conclave volume restore shop_orders --from POINT --as old_orders
   then schema-is old_orders 1
 type conclave volume save shop_orders orders.tar --snapshot
