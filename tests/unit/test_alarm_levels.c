@@ -11,20 +11,13 @@ static void an_alarm_counts_from_the_level_that_brought_it(void **unused) {
     static const struct {
         const char *code;
         uint32_t from;
-    } rows[] = {{"AGENTS_MORE", 1},
-                {"NO_QUORUM", 1},
-                {"TWO_CLUSTERS", 1},
-                {"DISK_SLOW", 2},
-                {"WORK_FAILS", 2},
-                {"AGENTS_BRAKE", 3},
-                {"VOLUME_WAITS", 3},
-                {"AGENT_CERTIFICATE_EXPIRED", 4},
-                {"BACKUP_CHECK_FAILED", 5},
-                {"HOST_DISK_FULL", 5},
-                {"VOTERS_NOT_SPREAD", 5},
-                {"OF_TOMORROW", STATE_LEVEL_MAX},
-                {"DISK", STATE_LEVEL_MAX},
-                {"SOFT", STATE_LEVEL_MAX}};
+    } rows[] = {{"AGENTS_MORE", 1},         {"NO_QUORUM", 1},
+                {"TWO_CLUSTERS", 1},        {"DISK_SLOW", 2},
+                {"WORK_FAILS", 2},          {"AGENTS_BRAKE", 3},
+                {"VOLUME_WAITS", 3},        {"AGENT_CERTIFICATE_EXPIRED", 4},
+                {"BACKUP_CHECK_FAILED", 5}, {"HOST_DISK_FULL", 5},
+                {"VOTERS_NOT_SPREAD", 5},   {"OF_TOMORROW", STATE_LEVEL_MAX},
+                {"DISK", STATE_LEVEL_MAX},  {"SOFT", STATE_LEVEL_MAX}};
     (void)unused;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         assert_false(alarm_only_warns(rows[i].code, 0));
