@@ -4,9 +4,9 @@
 
 It has a web service, a database on a named volume, a cron job, users, and the tasks of two frameworks. At level 1 it also has a volume
 that the release has split over two machines. From level 2 on it has all of scene_level_2.py instead, and a batch that runs throughout.
-Levels 3 to 5 add their scenes. Agents on loopback have no tunnel between them, so rolling_encrypted.py covers that.
-`masters_first` upgrades the followers, the leader and the agents, takes all back, and upgrades again. From level 5 on it also has
-off-site backups. `mixed` begins with an agent and the leader. Needs root."""
+Levels 3 and 4 add their scenes. Agents on loopback have no tunnel between them, so rolling_encrypted.py covers that.
+`masters_first` upgrades the followers, the leader and the agents, takes all back, and upgrades again. It also has the scene of level 5,
+with restore points and an off-site backup. `mixed` begins with an agent and the leader. Needs root."""
 import itertools
 import json
 import pathlib
@@ -190,21 +190,22 @@ class Rolling:
             level_3_fill(self.cluster)
         if self.release.level >= 4:
             level_4_fill(self.cluster)
-        if self.release.level >= 5:
-            level_5_fill(self.cluster)
         framework_start(self.cluster)       # before the job, whose runs would take its offers back
         self.must(self.old, "job", "run", "--name", "tick", "--cron", "* * * * * *", f"echo $MESOS_TASK_ID >>{self.out}/runs")
         if self.release.level >= 2:
             (self.out / "indices").touch()
             self.ledgers.append("indices")
             self.must(self.old, "batch", "run", "-d", "--name", "long", "--array", "1-100000%1", f"echo $CONCLAVE_INDEX >>{self.out}/indices; sleep 0.5")
-        wait_until("the tasks that stay", 60, lambda: len(self.lasting()) == {1: 5, 2: 7, 3: 8, 4: 9, 5: 10}[self.release.level])
+        wait_until("the tasks that stay", 60, lambda: len(self.lasting()) == {1: 5, 2: 7, 3: 8}.get(self.release.level, 9))
         self.processes = self.lasting()
         equal(self.cluster.status()["level"], self.release.level, "the level")
         equal(self.version[self.old].partition("+")[0], self.release.version, "the release's version")
 
-    def the_release_writes_an_off_site_backup(self) -> None:
+    def the_release_stores_restore_points_and_an_off_site_backup(self) -> None:
+        level_5_fill(self.cluster)
         backup_make(self.cluster)
+        wait_until("one more task that stays", 60, lambda: len(self.lasting()) == len(self.processes) + 1)
+        self.processes = self.lasting()
 
     def the_load_begins(self) -> None:
         copies = itertools.cycle(get(self.cluster.leading(), "http_sd")[i]["targets"][0] for i in (0, 1))
@@ -354,11 +355,10 @@ def story_of(release: releases.Release, order: str) -> tuple:
     if release.level >= 4:
         raised.append(Rolling.a_stored_revision_is_restored_with_the_data_of_its_nested_mounts)
     stored = []
-    if release.level >= 5:
-        raised.append(Rolling.the_settings_are_kept_and_each_kind_of_local_restore_point_is_restored)
-        if order == "masters_first":        # Backups are slow, and CI always runs the other order.
-            stored.append(Rolling.the_release_writes_an_off_site_backup)
-            raised.append(Rolling.the_backup_of_the_release_is_restored_and_its_target_accepts_another)
+    if release.level >= 5 and order == "masters_first":     # CI always runs the other order, which therefore stays short.
+        stored = [Rolling.the_release_stores_restore_points_and_an_off_site_backup]
+        raised += [Rolling.the_settings_are_kept_and_each_kind_of_local_restore_point_is_restored,
+                   Rolling.the_backup_of_the_release_is_restored_and_its_target_accepts_another]
     return (Rolling.the_release_runs_some_of_everything, *stored, Rolling.the_load_begins, *ORDERS[order],
             Rolling.status_says_what_the_level_would_bring, Rolling.the_level_is_raised_and_the_database_is_pinned_where_it_runs, *raised,
             Rolling.an_update_at_the_new_level_has_one_writer_and_keeps_the_rows, Rolling.no_request_has_failed_and_no_task_was_lost,
