@@ -14,6 +14,10 @@ add_test(NAME campaign_product COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOUR
 set_tests_properties(campaign_product PROPERTIES LABELS integration TIMEOUT 480 SKIP_RETURN_CODE 77
   ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
 conclave_pytest(test_product_model test_product_model.py 60)
+add_test(NAME campaign_against COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/against/short.py")
+set_tests_properties(campaign_against PROPERTIES LABELS integration TIMEOUT 900 SKIP_RETURN_CODE 77
+  ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
+conclave_pytest(test_against_compare test_against_compare.py 60)
 # The campaign links its own static program. This target subjects the source to the warnings and to lint.
 add_library(campaign_part OBJECT product/part.c product/drbd/store.c)
 target_link_libraries(campaign_part PRIVATE conclave_options)

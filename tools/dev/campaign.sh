@@ -17,6 +17,10 @@ if [[ ${1:-} == product || ${1:-} == product-mutants ]]; then
     bash tools/dev/deps.sh build releases integration
     exec bash tools/dev/fixed_path.sh /usr/bin/python3 -B "tests/campaigns/product/$script" "${@:2}"
 fi
+if [[ ${1:-} == against ]]; then
+    bash tools/dev/deps.sh build releases integration
+    exec bash tools/dev/fixed_path.sh /usr/bin/python3 -B tests/campaigns/against/main.py "${@:2}"
+fi
 if [[ ${1:-} == restore-points || ${1:-} == backups ]]; then
     bash tools/dev/deps.sh containers
     exec bash tools/dev/fixed_path.sh env PYTHONPATH=tests/lib /usr/bin/python3 -B \

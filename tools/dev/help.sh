@@ -54,6 +54,7 @@ Fault injection and fuzzing:
   ./dev campaign NAME         run a long fault injection test: services jobs batches updates volumes moves exclusive
                               replicated; --json prints JSON
   ./dev campaign product      run random commands of several users under faults (seeded and resumable; see --help)
+  ./dev campaign against REV  run the same seeds on a release and on this tree, and compare them (resumable; see --help)
   ./dev campaign restore-points
                               interrupt a snapshot, a restore and a removal at every step (resumable; see --help)
   ./dev campaign backups      interrupt a backup, a prune and a restore at every step (resumable; see --help)

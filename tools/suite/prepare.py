@@ -37,6 +37,7 @@ LARGE = {
 AREAS_WITH_DOWNLOADS = {"lint", "integration", "asan-clusters", "hosts"}
 # A script that sets CONCLAVE_BIN to a release does so to generate its expected data, which no test run does.
 RELEASE_USED = re.compile(r'(?<!"CONCLAVE_BIN": )\breleases\.program\((?:"(\w+)")?')
+NEWEST_RELEASE = "releases.program(releases.GUARDED[-1].commit)"
 RELEASE_PASSED = re.compile(r'(?:\brelease=| program\(|parametrize\("\w+", \[)"([0-9a-f]{7,8})"')
 PACKAGES = {
     "lint": "lint", "asan": "sanitizers", "fuzz": "sanitizers", "tsan": "sanitizers", "asan-clusters": "sanitizers",
@@ -73,12 +74,13 @@ def _large_steps(files: Iterable[str]) -> list[str]:
 def _releases_used(program: Program) -> set[str]:
     """The releases that a program's own script asks for. If it computes the commit, that is in its name, or any."""
     rows = (TOP / "tests/releases/releases.tsv").read_text().splitlines()
-    guarded = {row.split()[0] for row in rows if not row.startswith("#")}
-    asked = {commit for name in program.files if name.endswith(".py")
-             for pattern in (RELEASE_USED, RELEASE_PASSED) for commit in pattern.findall((TOP / name).read_text())}
+    guarded = [row.split()[0] for row in rows if not row.startswith("#")]
+    texts = [(TOP / name).read_text().replace(NEWEST_RELEASE, f'releases.program("{guarded[-1]}")')
+             for name in program.files if name.endswith(".py")]
+    asked = {commit for text in texts for pattern in (RELEASE_USED, RELEASE_PASSED) for commit in pattern.findall(text)}
     if "" not in asked:
         return asked
-    return (asked - {""}) | ({commit for commit in guarded if commit in program.name} or guarded)
+    return (asked - {""}) | ({commit for commit in guarded if commit in program.name} or set(guarded))
 
 
 def builds_of(programs: list[Program], self_sufficient: set[Program]) -> list[list[str]]:
