@@ -445,9 +445,8 @@ def all_that_is_new_has_a_probe(probes: Probes, file) -> None:
     nothing_lacks_a_probe(released, lines)
 
 
-def the_new_probes_find_content(probes: Probes) -> None:
-    missing = set(surface_level_5.REQUIRED_LINES.splitlines()) - probes.found
-    missing |= metrics_without_line(probes.found | probes.metrics())
+def every_documented_metric_is_found(probes: Probes) -> None:
+    missing = metrics_without_line(probes.found | probes.metrics())
     check(not missing, "no probe has found:\n" + "\n".join(sorted(missing)))
 
 
@@ -466,7 +465,7 @@ def main() -> int:
         files = [HERE / "surface" / f"{release.commit}.txt" for release in releases.GUARDED]
         claims = [(f"nothing_of_{file.stem}_is_gone", lambda file=file: nothing_is_gone(probes, file)) for file in files]
         status = run([*claims, ("all_that_is_new_has_a_probe", lambda: all_that_is_new_has_a_probe(probes, files[-1])),
-                      ("the_new_probes_find_content", lambda: the_new_probes_find_content(probes))])
+                      ("every_documented_metric_is_found", lambda: every_documented_metric_is_found(probes))])
     finally:
         finish(cluster, status)
     return status

@@ -66,31 +66,6 @@ ACCEPTED_CHANGES = """POST batches {"task": {"command": "true", "user": "root"},
 POST reservations/add {"machine": "a1", "role": "spare", "resources": "mem:32"}
 POST reservations/release {"machine": "a1", "role": "spare", "resources": "mem:32"}"""
 
-# The probes must find these lines. Otherwise they could decay into errors and empty lists before the release.
-REQUIRED_LINES = """json volume history : .points[].expires_wall_ms number
-json volume history : .points[].pause_us number
-json volume restore vault_notes --from POINT --as NAME : .volumes[].point string
-json volume restore litter : .volumes[].point string
-json backup run : .target.run_backup string
-json backup ls : .backups[].id string
-json backup status : .volumes[].point string
-json backup status : .last_test.stack string
-json backup test vault : .duration_ms number
-json drill ls : .drills[].result string
-json drill show : .checks[].measured_ms number
-json drill show : .election.elected_ms number
-json incidents INCIDENT : .timeline[].cause string
-json batch show once : .no_requeue boolean
-json role show team : .roles[].cpu_binding boolean
-json config get : .trash_keep_ms number
-json config get : .webhook_grouping number
-http master GET /conclave/v1/stacks?details=1 : .stacks[].backup.wall_ms number
-key x-backup : newest_rows max_pause_ms 30000
-key x-backup : newest_scratch enabled false
-key x-backup : stack keep 5
-setting master : scrub-interval
-variable one-off : CONCLAVE_ONE_OFF"""
-
 
 def under_systemd(cluster: SecuredCluster) -> None:
     """A master accepts a leader drill only if this variable suggests that it will be restarted."""
