@@ -97,6 +97,10 @@ class Stored:
     def _restore_flags(self) -> list:
         return []
 
+    def _data_lose(self, name: str) -> None:
+        """Moves the master's directory away. Deleting it would race with a backup worker that removes its own files."""
+        self._cluster.masters[0].dir.rename(self._where / name)
+
     def _named(self, where, line: str, words: str) -> None:
         """The command refuses with status 4, and names the version and the next step."""
         done = subprocess.run([BINARY, *line.split()], cwd=where, capture_output=True, text=True, timeout=60, check=False)
@@ -127,7 +131,7 @@ class Stored:
         master.kill()
         master.reap()
         flags = self._restore_flags()
-        shutil.rmtree(master.dir)
+        self._data_lose("before-restore")
         self._cluster.must("snapshot", "restore", str(self._where / "backup"), *flags, "--peers", f"1={master.host}", f"1={master.dir}")
         master.start()
         wait_until("a leader", 30, lambda: self._cluster.conclave("ps").returncode == 0, pause=0.1)
@@ -266,7 +270,7 @@ class StoredAtLevel5(StoredAtLevel4):
         """It uses only the target and the recovery key. The target is a fresh copy at another path."""
         cluster, master = self._cluster, self._cluster.masters[0]
         cluster.stop()
-        shutil.rmtree(master.dir)
+        self._data_lose("before-off-site-restore")
         target = self._unpack(self._where / "moved") / "offsite"
         master_restore(self._where / "host", target, recovery_key_file(cluster), master.host).rename(master.dir)
         master.start()
