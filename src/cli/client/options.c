@@ -27,7 +27,13 @@ static struct {
 } chosen;
 
 int fail(const struct err *err) {
-    fprintf(stderr, "conclave: %s\n", err->text);
+    struct err copy = *err;
+    const char *prefix = "conclave: ";
+    /* An error can quote another user's names and messages. */
+    for (char *rest = copy.text, *line; (line = strsep(&rest, "\n")); prefix = "") {
+        text_plain(line);
+        fprintf(stderr, "%s%s\n", prefix, line);
+    }
     return err_exit_status(err->code);
 }
 

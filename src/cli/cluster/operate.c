@@ -128,7 +128,9 @@ static int command_post(const struct options *o, const struct operation *op, con
     if (op->command == COMMAND_agent_drain) {
         /* agent_drain_follow tells more */
     } else if (o->output == OUTPUT_TABLE) {
-        printf("%s %s: %s\n", op->words, lookup_text(row, "id"), result_text(op, given, row));
+        printf("%s ", op->words);
+        print_plain(lookup_text(row, "id"));
+        printf(": %s\n", result_text(op, given, row));
     } else {
         printf("%.*s\n", (int)answer.body.len, answer.body.data ? (const char *)answer.body.data : "");
     }

@@ -66,6 +66,7 @@ static void waiters_print(const Conclave__Roles__Roles *list) {
             text_plain(role->waiters[k]->reason);
             (void)printf("%s%s: %s\n", gap, role->waiters[k]->service, role->waiters[k]->reason);
         }
+        text_plain(role->name);
         if (role->waiting > role->n_waiters)
             (void)printf("%zu more wait in %s; conclave ps and conclave batch ls list them\n",
                          role->waiting - role->n_waiters, role->name);

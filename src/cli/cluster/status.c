@@ -231,6 +231,15 @@ static void status_print_ca(const Conclave__Admin__Status *s) {
     if (given) printf("CA          its key is on %zu of %zu masters\n", keys, s->n_members);
 }
 
+/* Older masters pass users' text on as it is. */
+static void alarms_print(Conclave__Admin__Alarm *const *alarms, size_t count, const char *prefix) {
+    for (size_t i = 0; i < count; i++) {
+        text_plain(alarms[i]->text);
+        text_plain(alarms[i]->next);
+        printf("%s%s%s: %s\n  next: %s\n", i ? "" : "\n", prefix, alarms[i]->code, alarms[i]->text, alarms[i]->next);
+    }
+}
+
 static void status_print(const Conclave__Admin__Status *s, struct arena *arena) {
     char since[32];
     if (status_exit(s) == EXIT_NO_QUORUM)
@@ -259,11 +268,8 @@ static void status_print(const Conclave__Admin__Status *s, struct arena *arena) 
     list_print(OUTPUT_TABLE, member_columns, s->members, s->n_members, NULL);
     for (size_t i = 0; i < s->n_notes; i++)
         printf("%snote: %s\n", i ? "" : "\n", s->notes[i]);
-    for (size_t i = 0; i < s->n_alarms; i++)
-        printf("%s%s: %s\n  next: %s\n", i ? "" : "\n", s->alarms[i]->code, s->alarms[i]->text, s->alarms[i]->next);
-    for (size_t i = 0; i < s->n_warnings; i++)
-        printf("%swarning: %s: %s\n  next: %s\n", i ? "" : "\n", s->warnings[i]->code, s->warnings[i]->text,
-               s->warnings[i]->next);
+    alarms_print(s->alarms, s->n_alarms, "");
+    alarms_print(s->warnings, s->n_warnings, "warning: ");
 }
 
 CLI_COMMAND("status", NULL, status_main, .help = "show cluster status: leader, masters, tasks and alarms",

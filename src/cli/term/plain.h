@@ -5,10 +5,9 @@
 
 #include <stddef.h>
 
-/* Replaces by '?', in place, all control characters, marks that change the direction of writing, and broken UTF-8. The
- * text does not become longer. */
-void text_plain(char *text);
-/* Writes the text to stdout after the same replacement. */
+#include "wire/plain_text.h"
+
+/* Writes the text to stdout after the replacement of text_plain. */
 void print_plain(const char *text);
 
 /* Returns how many letters a text has after text_plain. */

@@ -24,6 +24,7 @@
 #include "scheduler/state/level.h"
 #include "scheduler/state/principals.h"
 #include "wire/health/alarm_levels.h"
+#include "wire/plain_text.h"
 
 #define DAY_S     86400
 #define HOUR_MS   3600000
@@ -113,8 +114,11 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
             ret, "PRINCIPALS_RESTORED", 0,
             "review conclave user ls, revoke any unwanted access, then run conclave user ls --confirm",
             "the cluster was restored, so users, permissions and API tokens revoked after the backup are valid again");
-    for (struct alarm *alarm = ret->items; alarm < ret->items + ret->n; alarm++)
+    for (struct alarm *alarm = ret->items; alarm < ret->items + ret->n; alarm++) {
         alarm->only_warns |= alarm_only_warns(alarm->code, state_config(parts->lead->state)->level);
+        text_plain(alarm->text); /* Alarms quote users' names and messages, and older clients print them as they are. */
+        text_plain(alarm->next);
+    }
 }
 
 static void note_add(struct arena *arena, Conclave__Admin__Status *status, const char *text) {
