@@ -22,6 +22,7 @@
 #include "agent/task/cpu_binding.h"
 #include "agent/task/gpus.h"
 #include "agent/task/plan.h"
+#include "agent/task/tenancy.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/lease.h"
@@ -215,6 +216,13 @@ static void container_describe(struct instance *task, const Mesos__V1__TaskInfo 
     task->mem_limit = limits.mem_bytes == UINT64_MAX ? 0 : limits.mem_bytes;
 }
 
+/* The report of a floating IP raises alarms for the whole cluster, so it must come from a task that could hold one. */
+static bool controls_host(const struct launch_task *launched) {
+    struct container_request request;
+    return launched->trusted || (container_request_read(launched->info->container, &request, NULL) == 0 &&
+                                 tenancy_is_host_root(launched, &request));
+}
+
 /* Recognizes examples/floating-ip by two of its variables, which the example has set in every release. */
 static uint32_t floating_ip_of(const Mesos__V1__TaskInfo *info) {
     const Mesos__V1__Environment *environment = info->command ? info->command->environment : NULL;
@@ -248,7 +256,8 @@ static bool describe(struct instance *task, const struct launch_task *launched) 
     task->completion_ms = plan_completion_ms(info);
     task->warning = warning[0] ? strdup(warning) : NULL;
     checkups_describe(task, info);
-    if (task->copy && !task->confined && !task->own_network) task->floating_ip = floating_ip_of(info);
+    if (task->copy && !task->confined && !task->own_network && controls_host(launched))
+        task->floating_ip = floating_ip_of(info);
     step_check_init(task, info);
     port_check_init(task, launched->routed_ports, launched->routed_port_n);
     if (launched->reports_unopened) port_check_expose(task, launched->exposed_ports, launched->exposed_port_n);

@@ -15,6 +15,7 @@
 #include "cli/cluster/status.h"
 #include "cli/service/client.h"
 #include "net/address.h"
+#include "services/spec/authority.h"
 #include "services/spec/proxy_labels.h"
 #include "services/spec/spec_networks.h"
 
@@ -110,6 +111,18 @@ struct entrance { /* where the proxy accepts HTTP or HTTPS */
     bool is_standard;            /* It is published at `port`, and not only mapped to it. */
 };
 
+enum { SCHEME_HTTP, SCHEME_HTTPS, SCHEMES };
+
+struct proxy {
+    struct proxy *next;
+    const char *role;
+    const Conclave__Services__Spec *spec;
+    struct entrance entrances[SCHEMES];
+};
+
+static const struct entrance no_entrances[SCHEMES] = {{.scheme = "http://", .port = 80},
+                                                      {.scheme = "https://", .port = 443}};
+
 /* A port that is bound to one address is tried only if that is the machine's own, because a file may name any. */
 static void entrance_offer(struct survey *s, const CopyRow *copy, struct public_port port, struct entrance *e) {
     char address[300];
@@ -123,23 +136,56 @@ static void entrance_offer(struct survey *s, const CopyRow *copy, struct public_
     e->is_standard = port.port == e->port;
 }
 
-static void proxy_ask(struct survey *s, const ServiceRow *row, struct entrance entrances[2]) {
+/* Returns NULL unless the service has a ready copy that looks like a proxy. */
+static struct proxy *proxy_ask(struct survey *s, const ServiceRow *row) {
     const ServiceView *view = NULL;
+    struct proxy *proxy = NULL;
     bool likely = strstr(row->name, "traefik") || (row->image && strstr(row->image, "traefik"));
-    if (!row->ready || (!row->n_public_ports && !likely)) return;
+    if (!row->ready || (!row->n_public_ports && !likely)) return NULL;
     api_read_from(s->status->leader->http, API(get_service, &view, .name = row->name), ANSWER_MS, &s->arena);
     for (size_t i = 0; view && i < view->n_copies; i++) {
         const CopyRow *copy = view->copies[i];
         const VersionRow *version = service_version(view, copy->version);
         if (!copy->ready || copy->silent || !copy->address || !version || !spec_runs_proxy(version->stored)) continue;
         const Conclave__Services__Spec *spec = version->stored;
-        for (struct entrance *e = entrances; e < entrances + 2; e++) {
+        if (!proxy) {
+            proxy = arena_alloc(&s->arena, sizeof *proxy);
+            if (!proxy) return NULL;
+            *proxy = (struct proxy){.role = row->role, .spec = spec};
+            memcpy(proxy->entrances, no_entrances, sizeof no_entrances);
+        }
+        for (struct entrance *e = proxy->entrances; e < proxy->entrances + SCHEMES; e++) {
             for (size_t k = 0; k < spec_public_port_count(spec); k++)
                 entrance_offer(s, copy, spec_public_port(spec, k), e);
             if (spec->network_mode && !strcmp(spec->network_mode, "host"))
                 entrance_offer(s, copy, (struct public_port){.port = e->port}, e);
         }
     }
+    return proxy;
+}
+
+/* The search ends at a proxy that has both standard ports for all roles. */
+static const struct proxy *proxies_ask(struct survey *s, const ServiceView *all, uint64_t deadline_ms) {
+    struct proxy *first = NULL, **end = &first;
+    for (size_t i = 0; i < all->n_services && clock_mono_ms() < deadline_ms; i++) {
+        struct proxy *proxy = proxy_ask(s, all->services[i]);
+        if (!proxy) continue;
+        *end = proxy;
+        end = &proxy->next;
+        bool has_both = proxy->entrances[SCHEME_HTTP].is_standard && proxy->entrances[SCHEME_HTTPS].is_standard;
+        if (has_both && spec_is_privileged(proxy->spec)) break;
+    }
+    return first;
+}
+
+/* A proxy that is published at the standard port takes precedence over one that only listens on it. */
+static const struct entrance *entrance_find(const struct proxy *proxies, const char *role, unsigned scheme) {
+    const struct entrance *found = &no_entrances[scheme];
+    for (const struct proxy *p = proxies; p && !found->is_standard; p = p->next) {
+        const struct entrance *e = &p->entrances[scheme];
+        if (e->address && (e->is_standard || !found->address) && proxy_serves_role(p->spec, p->role, role)) found = e;
+    }
+    return found;
 }
 
 /* The proxy sends a redirect to HTTPS by itself, so only the redirect's target shows whether the site works. */
@@ -157,7 +203,6 @@ static void site_ask(struct survey *s, const ServiceRow *row, const char *url, c
 }
 
 static void sites_ask(struct survey *s) {
-    struct entrance entrances[2] = {{.scheme = "http://", .port = 80}, {.scheme = "https://", .port = 443}};
     const ServiceView *all = NULL;
     api_read_from(s->status->leader->http, API(list_services, &all, .limit = SERVICE_ROWS_MAX), ANSWER_MS, &s->arena);
     uint64_t deadline_ms = clock_mono_ms() + SITES_MS;
@@ -165,19 +210,19 @@ static void sites_ask(struct survey *s) {
     for (size_t i = 0; all && i < all->n_services; i++)
         urls += all->services[i]->n_urls;
     if (urls == 0) return;
-    for (size_t i = 0; i < all->n_services && clock_mono_ms() < deadline_ms; i++)
-        if (!entrances[0].is_standard || !entrances[1].is_standard) proxy_ask(s, all->services[i], entrances);
+    const struct proxy *proxies = proxies_ask(s, all, deadline_ms);
     for (size_t i = 0; i < all->n_services; i++) {
         const ServiceRow *row = all->services[i];
         for (size_t k = 0; k < row->n_urls && row->count && !row->stopped; k++) {
             const char *url = row->urls[k];
-            const struct entrance *e = &entrances[!strncmp(url, "https", strlen("https"))];
+            const struct entrance *https = entrance_find(proxies, row->role, SCHEME_HTTPS), *e = https;
+            if (strncmp(url, "https", strlen("https")) != 0) e = entrance_find(proxies, row->role, SCHEME_HTTP);
             if (!e->address || strncmp(url, e->scheme, strlen(e->scheme)) != 0)
                 s->sites_without_proxy++;
             else if (s->site_count == SURVEY_SITES_MAX || clock_mono_ms() >= deadline_ms)
                 s->sites_left_out++;
             else
-                site_ask(s, row, url, e, &entrances[1]);
+                site_ask(s, row, url, e, https);
         }
     }
 }

@@ -46,7 +46,7 @@ int example_begin(struct example *e, const struct options *o, const char *stack,
     struct service_client *c = &e->client;
     *c = (struct service_client){.o = *o, .stack = stack, .omits_rows = true};
     arena_init(&c->arena, CLIENT_ANSWER_MAX);
-    e->project.client = e->up.client = c;
+    e->project.client = e->up.client = e->owner.client = c;
     e->up.project = e->up.deployment.project = &e->project;
     e->up.ignore_orphans = e->up.is_builtin = true;
     int rc = service_look(c, service, &c->arena, &e->before);
@@ -56,6 +56,8 @@ int example_begin(struct example *e, const struct options *o, const char *stack,
         return err_set(&c->err, ERR_EXISTS, "%s already exists outside the %s stack; remove it with conclave down %s",
                        service, stack, service);
     c->role = row->role;
+    rc = owner_check_service(&e->owner, e->before);
+    if (rc) return rc;
     e->stored = service_wanted(e->before).spec;
     return 0;
 }
@@ -92,11 +94,13 @@ int example_read(struct example *e, struct compose_service **ret) {
         if (!strncmp(value->source, e->directory, strlen(e->directory))) value->source = "the built-in example";
     *ret = &e->project.file.services[0];
     (*ret)->uncorrected = NULL;
-    return 0;
+    return e->stored ? 0 : owner_check_stack(&e->owner);
 }
 
 int example_deploy(struct example *e) {
     int rc = up_plan(&e->up);
+    if (rc == 0 && e->project.file.services[0].spec->n_secrets && (!e->stored || values_differ(&e->up.values)))
+        owner_warn_of_tenants(&e->owner);
     if (rc == 0) {
         rc = up_apply(&e->up);
         if (rc) values_withdraw(&e->client, &e->up.values);

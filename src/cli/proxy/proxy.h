@@ -9,10 +9,40 @@
 #define PROXY_SERVICE   "proxy-traefik"
 #define ADDRESS_SERVICE "floating-ip-keepalived"
 
+/* ---- owner.c ---- */
+
+struct owner_check {
+    struct service_client *client;            /* names the stack and its role, and receives the error */
+    bool adopts;                              /* --adopt: every check passes */
+    const Conclave__Admin__Principals *users; /* private */
+};
+
+#define ADOPT_FLAG(adopts)                                                                                             \
+    {                                                                                                                  \
+        "adopt", FLAG_BOOL, &(adopts), .value = "",                                                                    \
+                                       .help = "trust a stack of a user without the admin, root or host permission"    \
+    }
+
+static inline const char *owner_role(const struct owner_check *o) {
+    return o->client->role ? o->client->role : "*";
+}
+
+/* Each check returns ERR_EXISTS, and names the user, if the object may come from a tenant. A missing object passes. */
+int owner_check_service(struct owner_check *o, const ServiceView *view);
+/* Checks the services that a new one would join. */
+int owner_check_stack(struct owner_check *o);
+/* Checks the newest version, unless the stack already uses it. `deployed_version` may be 0. */
+int owner_check_secret(struct owner_check *o, const char *name, uint64_t deployed_version);
+/* Checks a volume that is left from an earlier stack. */
+int owner_check_volume(struct owner_check *o, const char *name);
+/* Warns if a tenant shares the stack's role, because permissions do not separate the users of one role. */
+void owner_warn_of_tenants(struct owner_check *o);
+
 struct example { /* one stack that is being deployed */
     struct service_client client;
     struct project project;
     struct up up;
+    struct owner_check owner;
     const char *directory;            /* of the extracted examples */
     ServiceView *before;              /* its deployed service, or NULL */
     Conclave__Services__Spec *stored; /* the wanted version of that service, or NULL */
@@ -21,7 +51,7 @@ struct example { /* one stack that is being deployed */
 /* ---- examples.c ---- */
 
 int examples_extract(const char *directory, struct err *err);
-/* Looks up the deployed service. Call example_end afterwards, even if this fails. */
+/* Looks up the deployed service, and checks its owner. Call example_end afterwards, even if this fails. */
 int example_begin(struct example *e, const struct options *o, const char *stack, const char *service);
 const char *example_path(struct example *e, const char *name);
 void example_file_add(struct example *e, const char *name);

@@ -6,6 +6,7 @@
 #include "cli/cluster/survey.h"
 #include "cli/proxy/proxy.h"
 #include "cli/term/list.h"
+#include "services/spec/authority.h"
 #include "services/spec/spec_failover.h"
 
 /* Returns NULL if no copy is known to serve. */
@@ -34,8 +35,10 @@ struct report {
     struct survey survey;
 };
 
+/* Any user can take the service's name, but only a privileged service can hold an address. */
 static bool address_is_unreported(const struct report *r) {
-    return r->address && !r->address->services[0]->stopped && !r->survey.status->n_floating_ips;
+    return r->address && spec_is_privileged(service_wanted(r->address).spec) && !r->address->services[0]->stopped &&
+           !r->survey.status->n_floating_ips;
 }
 
 static bool is_healthy(const struct report *r) {
@@ -165,12 +168,14 @@ CLI_COMMAND("proxy", "status", proxy_status_main,
 int proxy_status_main(int argc, char **argv) {
     static struct service_client c = {.shows_only = true};
     static struct report r;
-    const struct flag table[] = {OPTION_FLAGS(c.o), {0}};
+    static struct owner_check owner = {.client = &c};
+    const struct flag table[] = {OPTION_FLAGS(c.o), ADOPT_FLAG(owner.adopts), {0}};
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     int rc = survey_sites(&c.o, &r.survey, &c.err);
     if (rc == 0) rc = service_look(&c, PROXY_SERVICE, &c.arena, &r.proxy);
     if (rc == 0) rc = service_look(&c, ADDRESS_SERVICE, &c.arena, &r.address);
+    if (rc == 0 && r.proxy) rc = owner_check_service(&owner, r.proxy);
     if (rc == 0 && !r.proxy) {
         rc = err_set(&c.err, ERR_NOT_FOUND, "the proxy is not deployed; run conclave proxy up");
     } else if (rc == 0) {

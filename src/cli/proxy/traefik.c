@@ -12,11 +12,13 @@
 #include "cli/service/secret_client.h"
 #include "net/address.h"
 #include "services/spec/spec_failover.h"
+#include "services/spec/spec_secrets.h"
 
-#define PROXY_USER        "proxy"
-#define TOKEN_SECRET      "proxy-token"
-#define ENDPOINT_VARIABLE "TRAEFIK_PROVIDERS_HTTP_ENDPOINT"
-#define ACME_CA_TARGET    "/acme-ca.pem"
+#define PROXY_USER          "proxy"
+#define TOKEN_SECRET        "proxy-token"
+#define ENDPOINT_VARIABLE   "TRAEFIK_PROVIDERS_HTTP_ENDPOINT"
+#define CERTIFICATES_VOLUME "proxy_certificates"
+#define ACME_CA_TARGET      "/acme-ca.pem"
 
 typedef Conclave__Services__Spec Spec;
 
@@ -141,6 +143,17 @@ static bool mounts_volumes_of(const Spec *spec, const Spec *example) {
     return false;
 }
 
+/* A deployment takes the newest version of each secret and config that it does not upload itself. */
+static int values_check(struct example *e, const Spec *spec) {
+    const Conclave__Services__SecretUse *use;
+    for (size_t i = 0; (use = spec_secret(spec, i)); i++) {
+        if (stack_value_find(&e->project.stack, use->name)) continue;
+        int rc = owner_check_secret(&e->owner, use->name, e->stored ? use->version : 0);
+        if (rc) return rc;
+    }
+    return 0;
+}
+
 static int adopt(struct example *e, const struct traefik_settings *settings, struct compose_service *service) {
     struct service_client *c = &e->client;
     const Spec example = *service->spec;
@@ -151,6 +164,8 @@ static int adopt(struct example *e, const struct traefik_settings *settings, str
     if (e->up.no_recreate && (settings->image || settings->acme_server || settings->acme_ca))
         return err_set(&c->err, ERR_EXISTS,
                        "the proxy mounts a directory from its Compose project; change it with conclave up instead");
+    int rc = e->up.no_recreate ? 0 : values_check(e, e->stored);
+    if (rc) return rc;
     *service->spec = *e->stored;
     service->has_count = service->restart_implied = false;
     settings_apply(&c->arena, settings, &example, service->spec);
@@ -198,6 +213,9 @@ int traefik_prepare(struct example *e, const struct traefik_settings *settings) 
     int rc = example_read(e, &service);
     if (rc) return rc;
     if (e->stored) return adopt(e, settings, service);
+    rc = values_check(e, service->spec);
+    if (rc == 0) rc = owner_check_volume(&e->owner, CERTIFICATES_VOLUME);
+    if (rc) return rc;
     const Spec example = *service->spec;
     service->spec->failover = NULL;
     service->spec->n_replicated = 0;

@@ -10,6 +10,7 @@
 struct proxy_up {
     struct options o;
     struct waiting waiting;
+    bool adopts;
     struct traefik_settings traefik;
     struct address_settings floating;
     struct example proxy, address;
@@ -30,6 +31,7 @@ static int stacks_deploy(struct proxy_up *u, const char *directory) {
     bool has_address = false;
     u->proxy.directory = u->address.directory = directory;
     u->proxy.up.waiting = u->address.up.waiting = u->waiting;
+    u->proxy.owner.adopts = u->address.owner.adopts = u->adopts;
     int address_rc = example_begin(&u->address, &u->o, "floating-ip", ADDRESS_SERVICE);
     if (address_rc == 0) address_rc = address_prepare(&u->address, &u->floating, &has_address);
     if (address_rc) return example_end(&u->address, address_rc);
@@ -76,6 +78,7 @@ int proxy_up_main(int argc, char **argv) {
         {"acme-ca", FLAG_STRING, &u.traefik.acme_ca, 1, 0, false, "FILE",
          "CA certificate for verifying the ACME server"},
         {"no-failover", FLAG_BOOL, &u.traefik.no_failover, .value = "", .help = "do not replicate the certificates"},
+        ADOPT_FLAG(u.adopts),
         {0}};
     char directory[PATH_MAX];
     struct err err = {0};

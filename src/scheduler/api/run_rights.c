@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "services/spec/authority.h"
 #include "services/spec/spec_options.h"
 #include "services/spec/spec_task.h"
 #include "wire/container_request.h"
@@ -99,7 +100,7 @@ int run_rights_confinable(const Conclave__Services__Spec *given, struct err *err
 /* Returns the account that the caller may not run as, although an unconfined copy counts as it; or NULL. */
 static const char *account_lacking(const struct caller *caller, const char *role,
                                    const Conclave__Services__Spec *spec) {
-    const char *user = user_or_root(spec_user_of_image(spec) ? NULL : spec->user);
+    const char *user = spec_account(spec);
     if (!caller_runs(caller, role, user)) return user;
     return spec->n_parameters && !caller_runs(caller, role, "root") ? "root"
                                                                     : NULL; /* one may name a user or a group */

@@ -2,6 +2,7 @@
 #include "scheduler/reader/drills/plan.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/ipv4.h"
@@ -12,6 +13,8 @@
 #include "scheduler/state/drills.h"
 #include "scheduler/state/networks.h"
 #include "services/proxy/urls.h"
+#include "services/spec/authority.h"
+#include "wire/overlay/netview.h"
 
 #define ENTRY_HOSTS_MAX 3
 #define WHY_BYTES       16384
@@ -29,7 +32,8 @@ struct plan_builder {
     DrillReport *plan;
     uint32_t hosts[ENTRY_HOSTS_MAX]; /* outside the target, and with public ports */
     size_t host_count, probe_count;
-    struct entrance entrances[2];
+    const struct service **proxies; /* that are serving */
+    size_t proxy_count;
 };
 
 bool drill_loses_tasks(const struct state *state, uint64_t duration_ms) {
@@ -112,12 +116,48 @@ static void prediction_inherit(DrillCheck *check, const DrillCheck *from) {
     check->why = from->why;
 }
 
+static bool is_serving(const struct state *state, const struct service *service) {
+    for (const struct slot *slot = NULL;
+         !service->job && !service->stopped && (slot = service_slot_after(service, slot));)
+        if (slot_endpoint(state, slot)) return true;
+    return false;
+}
+
+static void proxies_collect(struct plan_builder *p) {
+    const struct state *state = p->view->state;
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
+        if (!spec_runs_proxy(state_version(state, s->version)->parsed) || !is_serving(state, s)) continue;
+        p->proxies = array_grow(p->proxies, p->proxy_count, sizeof(const struct service *));
+        p->proxies[p->proxy_count++] = s;
+    }
+}
+
+/* A proxy that is published at the standard port takes precedence over one that only listens on it. */
+static struct entrance entrance_find(const struct plan_builder *p, const char *role, uint16_t standard) {
+    const struct state *state = p->view->state;
+    struct entrance found = {0};
+    for (size_t k = 0; k < p->proxy_count; k++) {
+        const struct service *s = p->proxies[k];
+        const Conclave__Services__Spec *spec = state_version(state, s->version)->parsed;
+        if (!proxy_serves_role(spec, service_role(state, s), role)) continue;
+        if (!found.proxy) found.proxy = s;
+        for (size_t i = 0; i < spec_public_port_count(spec); i++) {
+            const struct public_port port = spec_public_port(spec, i);
+            if (answers_everywhere(spec, port) && (port.port == standard || (port.inside == standard && !found.port)))
+                found = (struct entrance){s, port.port};
+        }
+    }
+    return found;
+}
+
 static void sites_add(struct plan_builder *p, const struct service *service) {
     const struct site *site = routing_site(p->view->routing, service);
+    const char *role = service_role(p->view->state, service);
+    const struct entrance entrances[] = {entrance_find(p, role, 80), entrance_find(p, role, 443)};
     struct proxy_urls urls = {0};
     site_urls_add(site, &urls);
     for (size_t i = 0; i < urls.count; i++) {
-        const struct entrance *e = &p->entrances[!strncmp(urls.items[i], "https", strlen("https"))];
+        const struct entrance *e = &entrances[!strncmp(urls.items[i], "https", strlen("https"))];
         DrillCheck *check = check_use(p, "site", urls.items[i], service);
         p->plan->checks_left_out += !check;
         if (!check) continue;
@@ -126,27 +166,6 @@ static void sites_add(struct plan_builder *p, const struct service *service) {
         check->proxy = e->proxy->name;
         prediction_inherit(check, check_find(p->plan, e->proxy->name));
         if (e->port) probe_add(p, check, check->name, e->port);
-    }
-}
-
-static bool is_serving(const struct state *state, const struct service *service) {
-    for (const struct slot *slot = NULL;
-         !service->job && !service->stopped && (slot = service_slot_after(service, slot));)
-        if (slot_endpoint(state, slot)) return true;
-    return false;
-}
-
-/* A proxy that is published at the standard port takes precedence over one that only listens on it. */
-static void entrance_find(const struct state *state, uint16_t standard, struct entrance *ret) {
-    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
-        const Conclave__Services__Spec *spec = state_version(state, s->version)->parsed;
-        if (!spec_runs_proxy(spec) || !is_serving(state, s)) continue;
-        if (!ret->proxy) ret->proxy = s;
-        for (size_t i = 0; i < spec_public_port_count(spec); i++) {
-            const struct public_port port = spec_public_port(spec, i);
-            if (answers_everywhere(spec, port) && (port.port == standard || (port.inside == standard && !ret->port)))
-                *ret = (struct entrance){s, port.port};
-        }
     }
 }
 
@@ -231,10 +250,10 @@ bool drill_plan_make(const struct question *q, const struct view *view, struct a
         if (target.masters >> i & 1) plan->masters[plan->n_masters++] = view->soft->members[i].id;
     agents_collect(&p);
     if (!plan->refusal && q->drill_kind != DRILL_LEADER) plan->refusal = cut_mismatch(&p, &target);
-    entrance_find(view->state, 80, &p.entrances[0]);
-    entrance_find(view->state, 443, &p.entrances[1]);
+    proxies_collect(&p);
     services_add(&p, true);
     services_add(&p, false);
+    free(p.proxies);
     plan->has_checks_left_out = plan->checks_left_out > 0;
     return true;
 }

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "services/spec/authority.h"
+
+#include <string.h>
+
+#include "services/spec/service_history.h"
+#include "services/spec/spec_container.h"
+#include "services/spec/spec_options.h"
+#include "wire/rights.h"
+
+const char *spec_account(const Conclave__Services__Spec *spec) {
+    return spec->user && *spec->user && !spec_user_of_image(spec) ? spec->user : "root";
+}
+
+bool spec_is_privileged(const Conclave__Services__Spec *spec) {
+    if (spec->all_networks) return true;
+    if (spec->confined) return false;
+    return !strcmp(spec_account(spec), "root") || spec->n_parameters || spec->host || spec_options_need_host(spec);
+}
+
+bool rights_are_privileged(const char *rights, const char *role) {
+    struct caller caller;
+    caller_init(&caller, "", rights);
+    return caller_may(&caller, RIGHT_HOST) || caller_runs(&caller, role, "root");
+}
+
+bool author_has_full_access(const char *author) {
+    return !strcmp(author, USER_ANONYMOUS) || strchr(author, ':'); /* local:USER; no user's name has a colon */
+}
+
+bool proxy_serves_role(const Conclave__Services__Spec *proxy, const char *proxy_role, const char *site_role) {
+    return !strcmp(proxy_role, site_role) || spec_is_privileged(proxy);
+}

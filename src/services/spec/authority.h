@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Decides whether the cluster may rely on a service on behalf of all roles. Pure.
+ *
+ * Any user can choose any name, image, label or variable, so those prove nothing. What counts is control of the hosts:
+ * the `admin` or `host` permission, or the permission to run as root. */
+#ifndef CONCLAVE_SERVICES_SPEC_AUTHORITY_H
+#define CONCLAVE_SERVICES_SPEC_AUTHORITY_H
+
+#include <stdbool.h>
+
+#include "conclave/services.pb-c.h"
+
+/* Returns the account that the author of an unconfined service must be allowed to run as. An image may choose root. */
+const char *spec_account(const Conclave__Services__Spec *spec);
+/* Whether only a user who controls the hosts can have deployed this. That remains true after the user is removed. */
+bool spec_is_privileged(const Conclave__Services__Spec *spec);
+/* Whether a user with these permissions controls the hosts through this role. */
+bool rights_are_privileged(const char *rights, const char *role);
+/* Whether a recorded author had full access without being a user: on the admin socket, or before the first user. */
+bool author_has_full_access(const char *author);
+/* Whether a proxy in `proxy_role` counts as the entry point of the sites in `site_role`. */
+bool proxy_serves_role(const Conclave__Services__Spec *proxy, const char *proxy_role, const char *site_role);
+
+#endif
