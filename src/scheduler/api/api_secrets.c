@@ -197,6 +197,20 @@ static int followers_check(const struct change *c, struct err *err) {
     return rc;
 }
 
+/* A value that updates no service still reaches each user of the secret with its next deployment or pull. */
+static int later_users_check(const struct change *c, struct err *err) {
+    const struct state *state = c->call.lead->state;
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
+        const char *pull_secret = state_version(state, s->version)->parsed->pull_secret;
+        bool pulls = !s->removed && pull_secret && !strcmp(pull_secret, c->asked.name) &&
+                     !strcmp(service_role(state, s), c->asked.role);
+        if ((pulls || service_follows_secret(state, s, c->asked.role, c->asked.name)) &&
+            run_rights_service(c->call.caller, state, s, false, err))
+            return err_wrap(err, "%s uses this secret", s->name);
+    }
+    return 0;
+}
+
 /* Leaves the value in `value`, and gives `kind` its default. */
 static int put_read(const struct change *c, const struct secret *before, Conclave__Secrets__Put *ret, struct err *err) {
     const struct http_request *r = c->call.request;
@@ -291,13 +305,15 @@ static void put_serve(struct change *c, bool may_wait) {
     struct err err;
     int rc = put_read(c, before, &put, &err);
     bool updates = !put.has_update || put.update;
-    if (rc == 0 && updates && !caller_may(c->call.caller, RIGHT_ADMIN)) rc = followers_check(c, &err);
+    bool same = rc == 0 && is_same(&c->call, before, &put);
+    bool is_admin = caller_may(c->call.caller, RIGHT_ADMIN);
+    if (rc == 0 && updates && !is_admin) rc = followers_check(c, &err);
+    if (rc == 0 && !same && !c->call.args->dry_run && !is_admin) rc = later_users_check(c, &err);
     if (rc == 0) rc = batches_secret_set_check(c->call.lead->state, c->call.caller, c->asked.role, c->asked.name, &err);
     if (rc) {
         call_reply_text(&c->call, rc == ERR_EXISTS ? 409 : err_http_status(rc), err.text);
         return;
     }
-    bool same = is_same(&c->call, before, &put);
     bool lacked = same && updates && is_lacked(c->call.lead->state, before);
     /* Below that level only a new version updates services, and then all that mount it. */
     bool again = same && (!lacked || state_config(c->call.lead->state)->level >= SECRET_AGAIN_LEVEL);
