@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/alarm_quota.h"
 #include "base/alarms.h"
 #include "base/buf.h"
 #include "base/crc32c.h"
@@ -278,6 +279,18 @@ static void a_duration_has_a_unit(void **state) {
     assert_string_equal(err.text, "--within: invalid duration '10'; use a value such as 30s, 10m, 2h or 7d");
 }
 
+static void child_roles_do_not_take_the_alarms_of_another_role(void **state) {
+    (void)state;
+    char roles[2 * ALARM_QUOTA_MAX][16];
+    struct alarm_quota quota = {0};
+    for (unsigned i = 0; i < 2 * ALARM_QUOTA_MAX; i++) {
+        (void)snprintf(roles[i], sizeof roles[i], "red/%u", i);
+        assert_int_equal(alarm_quota_take(&quota, roles[i]), i < 24);
+    }
+    assert_true(alarm_quota_take(&quota, "blue"));
+    assert_true(alarm_quota_take(&quota, "reddish/1"));
+}
+
 static void a_full_list_of_alarms_says_how_many_more_there_are(void **state) {
     (void)state;
     struct alarms alarms = {0};
@@ -418,6 +431,7 @@ int main(void) {
         cmocka_unit_test(crc32c_matches_its_check_value_in_any_split),
         cmocka_unit_test(crc32c_of_a_long_text_is_that_of_its_parts),
         cmocka_unit_test(the_sum_of_hashes_forgets_what_is_taken_out),
+        cmocka_unit_test(child_roles_do_not_take_the_alarms_of_another_role),
         cmocka_unit_test(a_full_list_of_alarms_says_how_many_more_there_are),
         cmocka_unit_test(the_same_seed_gives_the_same_numbers),
         cmocka_unit_test(an_error_gains_context_and_keeps_its_code),

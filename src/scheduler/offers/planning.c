@@ -162,6 +162,7 @@ void planning_alarms(const struct planning *p, struct alarms *ret) {
                    "agent %s: %s failed %" PRIu32 " times in a row on this agent but succeeds elsewhere", host,
                    s->service->name, s->failures);
         alarms_last_on_agent(ret, s->agent->number);
+        if (!s->is_trusted) alarms_last_only_warns(ret);
     }
     if (p->zone_failed_ms && clock_mono_ms() - p->zone_failed_ms < ZONE_ALARM_MS)
         alarms_add(ret, "TIME_ZONE", 0,

@@ -98,6 +98,7 @@ struct suspect { /* borrowed until the next command */
     const struct agent *agent;
     const struct service *service;
     uint32_t failures; /* in a row */
+    bool is_trusted;   /* the service's author controls the hosts anyway (services/spec/authority.h) */
 };
 /* Lists machines on which a service or job keeps failing at once, while it succeeds elsewhere. Returns how many. */
 size_t planner_suspects(const struct planner *planner, struct suspect *ret, size_t max);

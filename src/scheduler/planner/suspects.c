@@ -6,6 +6,8 @@
  * named. */
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/suspicion.h"
+#include "scheduler/state/principals.h"
+#include "services/spec/authority.h"
 
 #define SUSPECTS   4       /* machines for each service */
 #define SETTLED_MS 10000   /* a copy that is ready for so long has succeeded */
@@ -135,17 +137,41 @@ static bool is_named(const struct planner *p, const struct service *service, con
            (service->job ? s->elsewhere : copy_runs_elsewhere(p, service, s) && !failed_elsewhere_too(all, s));
 }
 
+/* A tenant decides where its own work fails. A version without a recorded author keeps the benefit of the doubt. */
+static bool is_trusted(const struct state *state, const struct service *service) {
+    const struct version *v = state_version(state, service->version);
+    if (!state_access_on(state) || spec_is_privileged(v->parsed) || author_has_full_access(v->author)) return true;
+    if (!*v->author) return !v->parsed->confined;
+    const struct principal *author = state_principal(state, v->author);
+    return author && rights_are_privileged(author->rights, service_role(state, service));
+}
+
+/* Each machine is listed once. A trusted service takes the place of one that is not. */
+static void suspect_add(struct suspect *list, size_t *count, size_t max, struct suspect suspect) {
+    size_t at = 0;
+    while (at < *count && list[at].agent != suspect.agent)
+        at++;
+    if (at == max) {
+        for (at = 0; at < max && list[at].is_trusted;)
+            at++;
+    }
+    if (at == max) return;
+    if (at == *count)
+        list[(*count)++] = suspect;
+    else if (suspect.is_trusted && !list[at].is_trusted)
+        list[at] = suspect;
+}
+
 size_t planner_suspects(const struct planner *p, struct suspect *ret, size_t max) {
     const struct suspicions *all;
     size_t count = 0;
-    for (uint64_t number = 0; count < max && (all = slab_next(&p->suspicions, number, &number)); number++) {
+    for (uint64_t number = 0; (all = slab_next(&p->suspicions, number, &number)); number++) {
         const struct service *service = state_service(p->view.state, number);
-        for (const struct suspected *s = all->items; service && s < all->items + SUSPECTS && count < max; s++) {
-            size_t known = 0;
-            while (known < count && ret[known].agent->number != s->agent)
-                known++;
-            if (known == count && is_named(p, service, all, s))
-                ret[count++] = (struct suspect){state_agent(p->view.state, s->agent), service, s->suspicion.failures};
+        for (const struct suspected *s = all->items; service && s < all->items + SUSPECTS; s++) {
+            if (!is_named(p, service, all, s)) continue;
+            suspect_add(ret, &count, max,
+                        (struct suspect){state_agent(p->view.state, s->agent), service, s->suspicion.failures,
+                                         is_trusted(p->view.state, service)});
         }
     }
     return count;
