@@ -84,6 +84,7 @@ def test_a_failed_upload_shows_its_reason_as_text(bed, agents, tab, card):
 
 
 def test_a_failed_restore_test_is_a_notice_until_one_passes(bed, tab, card):
+    bed.up("shop", {"services": {"db": {"command": ["sleep", "600"], "scale": 0}}}, "-d", "--role", "team-2")
     result = {"role": "team-2", "stack": "shop", "duration_ms": 1}
     notice = tab.page.locator("main .notice", has_text="the database did not start")
     bed.api("POST", "backups/tests", result | {"error": "the database did not start"}, status=200)

@@ -170,6 +170,9 @@ static void backup_fields_set(struct state *state) {
     r->damaged = r->verifies = point->staged = volume->cache = true;
     volume->staged_backup = volume->backup_job = r->reserved_key_id[0] = 1;
     bytes_set(&r->reserved, r->reserved_key_id, sizeof r->reserved_key_id);
+    struct stack_record *stack = record_put(state, RECORD_STACK, ++state->stack_last);
+    stack->tested_wall_ms = stack->test_duration_ms = 1;
+    text_set(&stack->test_error, "db is unhealthy");
     text_set(&volume->backup_error, "The target is full");
     struct protection *protection = record_put(state, RECORD_PROTECTION, ++state->protection_last);
     struct version *version = record_put(state, RECORD_VERSION, ++state->version_last);

@@ -6,9 +6,13 @@
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/points/point_calls.h"
+#include "scheduler/api/run_rights.h"
 #include "scheduler/backups/backups.h"
 #include "scheduler/planner/recovery_placement.h"
+#include "scheduler/state/backups/restore_tests.h"
 #include "scheduler/state/points/migrations.h"
+#include "wire/names.h"
+#include "wire/plain_text.h"
 
 #define ROWS_MAX     2000  /* in each list, which bounds the time on the state thread */
 #define RECONNECT_MS 10000 /* a shorter absence may be a restart or an election */
@@ -222,11 +226,53 @@ void serve_finish_recovery(struct call *call) {
     if (target_require(call)) call_propose(call, COMMAND_OF(backup_resume, &resume), NULL);
 }
 
+/* ---- restore tests ---- */
+
+static bool writes_volumes(const struct state *state, const struct service *service) {
+    const struct policy *policy = &state_version(state, service->version)->policy;
+    for (uint32_t i = 0; i < policy->mount_count; i++)
+        if (policy->mounts[i].writes && *policy->mounts[i].name != '/') return true;
+    return false;
+}
+
+/* A test runs the services that write the stack's volumes, so its result requires the permission to run them. */
+static int tester_check(const struct call *call, const char *role, const char *stack, struct err *err) {
+    const struct state *state = call->lead->state;
+    if (!caller_runs(call->caller, role, NULL)) return err_set(err, ERR_FORBIDDEN, "The stack is in another role");
+    const struct service *s = tested_service_after(state, role, stack, NULL);
+    if (!s) return err_set(err, ERR_NOT_FOUND, "Role %.60s has no stack %s: see conclave stack ls", role, stack);
+    for (; s; s = tested_service_after(state, role, stack, s))
+        if (writes_volumes(state, s) && run_rights_service(call->caller, state, s, false, err))
+            return err_wrap(err, "%s", s->name);
+    return 0;
+}
+
+/* Whether the result would replace the failure of a stack that the caller may not test. */
+static bool would_hide_failure(const struct call *call, const Conclave__RecoveryApi__TestResult *result) {
+    const struct state *state = call->lead->state;
+    struct restore_test stored;
+    if (restore_test_record(state, result->role, result->stack) || !restore_test_shared(state, &stored)) return false;
+    return *stored.error && tester_check(call, stored.role, stored.stack, &(struct err){0}) != 0;
+}
+
 void serve_record_backup_test(struct call *call) {
     const Conclave__RecoveryApi__TestResult *body = call_body_or_reply(call);
+    struct err err;
     if (!body || !call_owns_volumes(call, body->role) || !target_require(call)) return;
-    call_propose(call,
-                 COMMAND(backup_tested, .role = body->role, .stack = body->stack, .duration_ms = body->duration_ms,
-                         .error = body->error),
-                 NULL);
+    if (!role_valid(body->role)) {
+        call_reply_text(call, 400, "The role is not valid: " ROLE_RULE);
+        return;
+    }
+    if (stack_name_check(body->stack, &err) || tester_check(call, body->role, body->stack, &err)) {
+        call_reply_text(call, err_http_status(err.code), err.text);
+        return;
+    }
+    if (body->error) text_plain(body->error);
+    const struct command *command = COMMAND(backup_tested, .role = body->role, .stack = body->stack,
+                                            .duration_ms = body->duration_ms, .error = body->error);
+    Conclave__RecoveryApi__Changed draft = CONCLAVE__RECOVERY_API__CHANGED__INIT;
+    if (would_hide_failure(call, body))
+        call_succeed_without(call, command, &draft.base); /* An error would fail a test that has passed. */
+    else
+        call_propose(call, command, NULL);
 }

@@ -6,6 +6,8 @@
 #include "scheduler/state/backups/backup_change.h"
 #include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/backups/cache_volumes.h"
+#include "scheduler/state/backups/restore_tests.h"
+#include "scheduler/state/services/stack_change.h"
 
 #define SEALED_MAX (128u << 10)
 #define IN_USE     "A restore is reading from the backup target: try again when it has finished"
@@ -87,11 +89,27 @@ enum outcome_code apply_backup_key_reveal(struct apply *a, const Conclave__Log__
     return state_backup_target(a->state) ? OUTCOME_OK : apply_refuse(a, "%s", backups_suspension(a->state));
 }
 
+static void stack_result_set(struct stack_record *stack, uint64_t wall_ms, uint64_t duration_ms, const char *error) {
+    stack->tested_wall_ms = wall_ms;
+    stack->test_duration_ms = duration_ms;
+    text_set(&stack->test_error, error ? error : "");
+}
+
+static void shared_result_set(struct backup_target *target, uint64_t wall_ms, const Conclave__Log__BackupTested *c) {
+    target->tested_wall_ms = wall_ms;
+    target->test_duration_ms = c->duration_ms;
+    text_set(&target->tested_role, c->role);
+    text_set(&target->tested_stack, c->stack);
+    text_set(&target->test_error, c->error ? c->error : "");
+}
+
 enum outcome_code apply_backup_target_remove(struct apply *a, const Conclave__Log__BackupTargetRemove *c) {
     (void)c;
     if (!state_backup_target(a->state)) return OUTCOME_NO_CHANGE;
     if (backups_are_in_use(a->state, NULL)) return apply_refuse(a, IN_USE);
     backups_clear(a->state);
+    for (const struct stack_record *s = NULL; (s = state_stack_next(a->state, s ? s->number : 0));)
+        if (s->tested_wall_ms) stack_result_set(stack_change(a->state, s), 0, 0, NULL);
     return OUTCOME_OK;
 }
 
@@ -120,11 +138,16 @@ enum outcome_code apply_backup_tested(struct apply *a, const Conclave__Log__Back
     if (strlen(c->role) > STATE_ID_MAX || !role_valid(c->role) || strlen(c->stack) > STATE_ID_MAX ||
         (c->error && (!*c->error || strlen(c->error) > BACKUP_ERROR_MAX)))
         return apply_refuse(a, "The result of the restore test is malformed");
-    struct backup_target *target = backup_target_change(a->state);
-    target->tested_wall_ms = a->wall_ms;
-    target->test_duration_ms = c->duration_ms;
-    text_set(&target->tested_role, c->role);
-    text_set(&target->tested_stack, c->stack);
-    text_set(&target->test_error, c->error ? c->error : "");
+    const struct backup_target *target = state_backup_target(a->state);
+    const struct stack_record *stack = restore_test_record(a->state, c->role, c->stack);
+    if (!stack) {
+        shared_result_set(backup_target_change(a->state), a->wall_ms, c);
+        return OUTCOME_OK;
+    }
+    stack_result_set(stack_change(a->state, stack), a->wall_ms ? a->wall_ms : 1, c->duration_ms, c->error);
+    if (!strcmp(target->tested_role, c->role) && !strcmp(target->tested_stack, c->stack)) {
+        const Conclave__Log__BackupTested none = {.role = (char *)"", .stack = (char *)""};
+        shared_result_set(backup_target_change(a->state), 0, &none);
+    }
     return OUTCOME_OK;
 }

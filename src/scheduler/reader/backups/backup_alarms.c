@@ -6,6 +6,7 @@
 #include "base/alarm_quota.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
 #include "scheduler/state/backups/backup_status.h"
+#include "scheduler/state/backups/restore_tests.h"
 
 #define ADVICE_BYTES (BACKUP_ERROR_MAX + 64)
 
@@ -85,6 +86,17 @@ static void images_check(const struct state *state, struct alarms *ret) {
     }
 }
 
+static void tests_check(const struct state *state, struct alarms *ret) {
+    struct alarm_quota quota = {0};
+    for (struct restore_test test = {0}; restore_test_next(state, &test);) {
+        if (!*test.error || !alarm_quota_take(&quota, test.role)) continue;
+        alarms_add(ret, "BACKUP_TEST_FAILED", 0, test.error, "the last restore test of stack %.80s has failed",
+                   test.stack);
+        alarms_last_about(ret, test.record);
+        alarms_last_only_warns(ret); /* Any role can report a test, which must not degrade the cluster. */
+    }
+}
+
 void backup_alarms(const struct state *state, uint64_t wall_ms, struct alarms *ret) {
     const struct backup_target *target = state_backup_target(state);
     if (!target || state_is_rehearsal(state)) return;
@@ -98,9 +110,5 @@ void backup_alarms(const struct state *state, uint64_t wall_ms, struct alarms *r
     damage_check(state, ret);
     volumes_check(state, wall_ms, ret);
     images_check(state, ret);
-    if (*target->test_error) {
-        alarms_add(ret, "BACKUP_TEST_FAILED", 0, target->test_error, "the last restore test of stack %.80s has failed",
-                   target->tested_stack);
-        alarms_last_only_warns(ret); /* Any role can report a test, which must not degrade the cluster. */
-    }
+    tests_check(state, ret);
 }

@@ -9,6 +9,7 @@
 #include "scheduler/reader/volumes/point_rows.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
 #include "scheduler/state/backups/backup_status.h"
+#include "scheduler/state/backups/restore_tests.h"
 #include "scheduler/state/points/data_plan.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/points/protections.h"
@@ -196,13 +197,15 @@ static void target_write(struct json_writer *w, const struct state *state, const
     json_end_object(w);
 }
 
-static void test_write(struct json_writer *w, const struct backup_target *target) {
+static void test_write(struct json_writer *w, const struct view *view) {
+    struct restore_test test;
+    if (!restore_test_summary(view->state, view->caller, &test)) return;
     member_object(w, "last_test");
-    member_u64(w, "wall_ms", target->tested_wall_ms);
-    member_string(w, "role", target->tested_role);
-    member_string(w, "stack", target->tested_stack);
-    member_u64(w, "duration_ms", target->test_duration_ms);
-    if (*target->test_error) member_string(w, "error", target->test_error);
+    member_u64(w, "wall_ms", test.wall_ms);
+    member_string(w, "role", test.role);
+    member_string(w, "stack", test.stack);
+    member_u64(w, "duration_ms", test.duration_ms);
+    if (*test.error) member_string(w, "error", test.error);
     json_end_object(w);
 }
 
@@ -213,7 +216,7 @@ void backup_status_write(struct json_writer *w, const struct question *q, const 
         const char *suspension = backups_suspension(view->state);
         if (suspension) member_string(w, "suspended", suspension);
         if (caller_may(view->caller, RIGHT_VIEW)) target_write(w, view->state, target); /* It names any role's work. */
-        if (target->tested_wall_ms && caller_sees_role(view->caller, target->tested_role)) test_write(w, target);
+        test_write(w, view);
     }
     volumes_list(w, q, view);
 }

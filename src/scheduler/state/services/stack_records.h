@@ -7,9 +7,12 @@
     X(1, number, U64)                                                                                                  \
     X(2, role, TEXT)                                                                                                   \
     X(3, name, TEXT)                                                                                                   \
-    X(4, edited, FLAG)         /* a service was updated or scaled after the latest revision */                         \
-    X(5, removed_wall_ms, U64) /* 0: it has services */                                                                \
-    X(920, ticket, U64)        /* of the latest manual rollback */
+    X(4, edited, FLAG)           /* a service was updated or scaled after the latest revision */                       \
+    X(5, removed_wall_ms, U64)   /* 0: it has services */                                                              \
+    X(920, ticket, U64)          /* of the latest manual rollback */                                                   \
+    X(1020, tested_wall_ms, U64) /* these three describe its last restore test (backups/restore_tests.h); 0: none */   \
+    X(1021, test_duration_ms, U64)                                                                                     \
+    X(1022, test_error, TEXT)
 
 #define REVISION_RECORD(X)                                                                                             \
     X(1, number, U64)                                                                                                  \
