@@ -1,0 +1,331 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A tenant's names and reports do not count for other roles. The tests share one cluster, and depend on their order.
+
+The cluster starts at feature level 5, because the rules must not depend on the newest level."""
+
+import os
+import re
+
+import pytest
+from backup_targets import Directory, fast_restic
+from cluster import TOP
+from marks import needs_root
+from testbed import ANY, Namespaces, Testbed, isolate, until
+
+pytestmark = needs_root
+
+PROXY, KEEPALIVED, ADDRESS = "proxy-traefik", "floating-ip-keepalived", "203.0.113.10"
+USERS = {
+    "mallory": "run red as nobody",
+    "carol": "run red in images",
+    "bob": "run blue as nobody",
+    "dave": "run * as nobody",
+    "second": "admin",
+    "viewer": "view",
+}
+NOWHERE = {"deploy": {"placement": {"constraints": ["node.hostname == none"]}}}
+SLEEPER = {"command": ["sleep", "600"], "user": "nobody", "x-drain": "0s"}
+IDLE = SLEEPER | NOWHERE
+CONTAINER = {"image": "registry.invalid/app:1"} | NOWHERE
+SERVER = {"image": "IMAGE", "command": "httpd -f", "stop_signal": "SIGKILL", "x-drain": "0s"}
+ESCAPES = "\x1b[2J\x9b2J\x07\r"
+CONTROL = re.compile("[\x00-\x09\x0b-\x1f\x7f-\x9f]")
+
+
+@pytest.fixture(scope="module")
+def bed():
+    target = Directory(isolate("test_authority"))
+    level = "--feature-level", "5"
+    made = Testbed(target.where / "c", agents=2, tls=True, images=True, hosts=Namespaces, master_flags=level)
+    made.masters[0].arguments[:0] = ["env", f"PATH={fast_restic(target.where / 'bin')}:{os.environ['PATH']}"]
+    with made:
+        for name, permissions in USERS.items():
+            made.user(name, permissions)
+        made.cli("backup", "setup", target.url, "--no-run", "--schedule", "0 3 29 2 *")
+        yield made
+
+
+@pytest.fixture(autouse=True)
+def no_leftovers(bed):
+    yield
+    for row in bed.get("services")["services"]:
+        bed.api("DELETE", f"services/{row['name']}", {})
+    until("no services", lambda: not bed.get("services")["services"])
+    for row in bed.get("secrets").get("secrets", []):
+        bed.api("DELETE", f"secrets/{row['name']}?role={row['role']}")
+    bed.cli("user", "rm", "proxy", status=ANY)
+    for name in "a1", "a2":
+        bed.cli("agent", "undrain", name)
+
+
+@pytest.fixture
+def drained(bed):
+    """Keeps the built-in stacks from starting."""
+    for name in "a1", "a2":
+        bed.cli("agent", "drain", name)
+
+
+def deploy(bed, user, stack, services, role="", **more):
+    role = role or (USERS[user].split()[1] if user in USERS and " " in USERS[user] else "*")
+    bed.up(stack, {"services": services} | more, "-d", "--role", role, user=user)
+
+
+def contents(bed):
+    services = {(row["name"], row["revision"]) for row in bed.get("services")["services"]}
+    secrets = {(row["role"], row["name"], row["version"]) for row in bed.get("secrets").get("secrets", [])}
+    return services, secrets, {row["name"] for row in bed.get("users")["principals"]}
+
+
+def refused(bed, owner, *flags, **variables):
+    before = contents(bed)
+    output = bed.text("proxy", "up", "-d", "--no-failover", *flags, status=1, **variables)
+    assert f"'{owner}'" in output and "--adopt" in output
+    assert contents(bed) == before
+
+
+def proxy_up(bed, *flags, **options):
+    return bed.text("proxy", "up", "-d", "--no-failover", *flags, **options)
+
+
+def stored(bed, service):
+    return next(version for version in bed.get(f"services/{service}")["versions"] if version["wanted"])["stored"]
+
+
+def deploy_hook(bed, user, role=""):
+    (bed.stack_file("floating-ip").parent / "hook").write_text("#!/bin/sh\n")
+    service = IDLE | {"secrets": ["hook"], "environment": {"FLOATING_IP": ADDRESS}}
+    deploy(bed, user, "floating-ip", {"keepalived": service}, role, secrets={"hook": {"file": "hook"}})
+
+
+def warnings(bed, code):
+    return [warning for warning in bed.get("status").get("warnings", []) if warning["code"] == code]
+
+
+# ---- proxy up and proxy status ----
+
+
+def test_a_tenants_hook_does_not_become_root(bed, drained):
+    deploy_hook(bed, "mallory")
+    refused(bed, "mallory")
+    refused(bed, "mallory", "--cloud", "hetzner", HCLOUD_TOKEN="token")
+    bed.cli("restart", "-d", KEEPALIVED)  # The administrator is now the author of the latest version.
+    refused(bed, "mallory")
+    proxy_up(bed, "--adopt")
+    assert stored(bed, KEEPALIVED)["user"] == "root"
+    assert f"{KEEPALIVED}: unchanged" in proxy_up(bed)
+
+
+def test_a_confined_users_stack_is_not_the_proxy(bed, drained):
+    deploy(bed, "carol", "proxy", {"traefik": CONTAINER})
+    refused(bed, "carol")
+    for user in "admin", "viewer":
+        assert "'carol'" in bed.text("proxy", "status", user=user, status=1)
+    assert "not serving" in bed.text("proxy", "status", "--adopt", status=2)
+
+
+def test_a_removed_tenant_is_not_trusted(bed, drained):
+    bed.user("gone", "run red as nobody")
+    deploy_hook(bed, "gone", "red")
+    bed.cli("user", "rm", "gone")
+    refused(bed, "gone")
+
+
+def test_the_proxy_does_not_join_a_tenants_stack_in_its_own_role(bed, drained):
+    deploy(bed, "dave", "proxy", {"sidecar": IDLE})
+    refused(bed, "dave")
+
+
+def test_a_stack_with_the_same_name_in_another_role_is_no_obstacle(bed, drained):
+    deploy(bed, "mallory", "proxy", {"squid": IDLE})
+    assert "user 'dave' can run services in role *" in proxy_up(bed)
+
+
+def test_a_tenants_token_does_not_configure_the_proxy(bed, drained):
+    bed.cli("secret", "set", "proxy-token", stdin=bed.tokens["dave"], user="dave")
+    refused(bed, "dave")
+    bed.cli("secret", "set", "proxy-token", stdin=bed.tokens["viewer"], user="second")
+    proxy_up(bed)
+
+
+def test_the_proxy_reuses_only_its_own_volume(bed):
+    def leave_volume(user, stack):
+        volumes = {"certificates": {"name": "proxy_certificates"}}
+        writer = {"image": CONTAINER["image"], "volumes": ["certificates:/acme"]}
+        deploy(bed, user, stack, {"writer": writer}, "*", volumes=volumes)
+        until("the volume", lambda: bed.get("volumes").get("volumes"))
+        bed.down(stack, "--role", "*", user=user)
+
+    def purge_volume():
+        bed.cli("volume", "rm", "--purge", "proxy_certificates")
+        until("no volume", lambda: not bed.get("volumes").get("volumes"))
+
+    bed.user("erin", "run * in images")
+    leave_volume("erin", "proxy")
+    refused(bed, "erin")
+    purge_volume()
+    leave_volume("second", "proxy")
+    proxy_up(bed, "--image", CONTAINER["image"])
+    bed.cli("down", "-p", "proxy", "--role", "*")
+    purge_volume()
+    leave_volume("erin", "other")
+    refused(bed, "dave")  # The volume has no author, and he is the first user who may have created it.
+    purge_volume()
+
+
+def test_a_tenant_cannot_stage_a_secret_for_a_service_that_it_cannot_change(bed, drained):
+    proxy_up(bed)
+    bed.api("PUT", "secrets/proxy-token", {"text": "mine", "update": False}, user="dave", status=403)
+    bed.cli("secret", "set", "login", stdin="{}")
+    bed.api("PUT", "services/private", {"image": CONTAINER["image"], "x-pull-secret": "login"}, status=200)
+    bed.api("PUT", "secrets/login", {"text": "mine"}, user="dave", status=403)
+    bed.api("PUT", "secrets/login", {"text": "{}"}, user="dave", status=200)
+
+
+def test_stacks_of_privileged_users_are_adopted(bed, drained):
+    bed.user("former", "admin")
+    bed.cli("secret", "set", "proxy-token", stdin=bed.tokens["viewer"], user="former")
+    example = TOP / "examples/proxy"
+    files = "-f", example / "compose.yaml", "-f", example / "no-failover.yaml"
+    bed.cli("compose", *files, "up", "--no-start", user="former")
+    bed.cli("user", "rm", "former")
+    deploy_hook(bed, "second")
+    assert f"{KEEPALIVED}: update" in proxy_up(bed)
+    assert "not serving" in bed.text("proxy", "status", user="viewer", status=2)
+
+
+def test_a_tenants_later_change_ends_the_adoption(bed, drained):
+    deploy(bed, "admin", "proxy", {"traefik": CONTAINER}, "red")
+    assert f"{PROXY}: unchanged" in proxy_up(bed)
+    deploy(bed, "carol", "proxy", {"traefik": CONTAINER | {"command": ["mine"]}})
+    refused(bed, "carol")
+
+
+def test_a_proxy_from_before_users_and_authors_is_adopted(tmp_path):
+    with Testbed(tmp_path / "c", agents=0, tls=True, users=False, master_flags=("--feature-level", "2")) as old:
+        old.up("proxy", {"services": {"traefik": IDLE}}, "-d")
+        old.tokens["root"] = old.must("user", "add", "root", "admin").strip()
+        login = {"user": "root", "CONCLAVE_CA": str(old.where / "tls" / "ca.pem")}
+        old.cli("user", "add", "tenant", "run * as nobody", **login)
+        assert f"{PROXY}: unchanged" in proxy_up(old, **login)
+
+
+def test_a_tenants_service_does_not_report_a_floating_ip(bed):
+    def reporter(user, address):
+        variables = {"FLOATING_IP": address, "FLOATING_ROUTER_ID": ""}
+        return SLEEPER | {"user": user, "environment": variables, "network_mode": "host"}
+
+    deploy(bed, "mallory", "floating-ip", {"keepalived": reporter("nobody", "203.0.113.66")})
+    [copy] = until("the tenant's copy", lambda: bed.copies(KEEPALIVED))
+    beside = {"deploy": {"placement": {"constraints": [f"node.hostname == {copy['host']}"]}}}
+    deploy(bed, "admin", "real", {"keepalived": reporter("root", ADDRESS) | beside})
+    reported = lambda: [ip["address"] for ip in bed.get("status").get("floating_ips", [])]  # noqa: E731
+    assert until("the real address", lambda: ADDRESS in reported() and reported()) == [ADDRESS]
+
+
+def test_a_tenants_traefik_is_not_the_entry_point_of_other_roles(bed):
+    def site(host):
+        labels = {"traefik.http.routers.web.rule": f"Host(`{host}`)"}
+        return SERVER | {"labels": labels | {"traefik.http.services.web.loadbalancer.server.port": "80"}}
+
+    deploy(bed, "admin", "proxy", {"traefik": CONTAINER})
+    deploy(bed, "mallory", "fake", {"traefik": SLEEPER | {"network_mode": "host"}})
+    deploy(bed, "admin", "shop", {"web": site("shop.example")}, "blue")
+    deploy(bed, "admin", "blog", {"web": site("blog.example")}, "red")
+    until("the copies", lambda: all(map(bed.copies, ("fake-traefik", "shop-web", "blog-web"))))
+    checks = bed.json("drill", "machine", "a2", "--plan", status=ANY)["checks"]
+    proxies = {check["service"]: check.get("proxy") for check in checks if check["kind"] == "site"}
+    assert proxies == {"shop-web": None, "blog-web": "fake-traefik"}
+    assert {site["service"] for site in bed.json("proxy", "status", status=2)["sites"]} == {"blog-web"}
+
+
+def test_a_tenants_job_that_fails_on_one_machine_does_not_degrade_the_cluster(bed):
+    def named():
+        bed.cli("job", "run", "picky", user="mallory", status=ANY)
+        status = bed.get("status")
+        return [key for key in ("alarms", "warnings") if any(a["code"] == "WORK_FAILS" for a in status.get(key, []))]
+
+    preferred = bed.get("agents")["agents"][0]["hostname"]  # Of two empty machines, a job takes the older one.
+    script = f"case $PWD in {bed.where / preferred}/*) exit 1;; esac"
+    job = {"command": script, "user": "nobody", "x-role": "red", "x-schedule": {"cron": "0 3 29 2 *"}}
+    bed.api("PUT", "services/picky", job, user="mallory", status=200)
+    assert until("the machine is named", named) == ["warnings"]
+
+
+READS = """status;doctor;doctor --survives;ps;ps odd-web;why odd-web;why odd-idle;inspect odd-web;history odd-web;stack ls
+stack show odd;stack history odd;task ls --all;task show odd-web.1.1;framework ls;role ls;role show ROLE;volume ls
+volume show odd_data;volume history;secret ls;batch ls;batch show 1;why 1;job ls;events;incidents;audit;backup status
+log ls;state show;role show red/x2J;drill machine a1 --plan;agent ls;agent drain a1;agent drain a2"""
+
+
+def test_a_tenants_text_stays_text_in_an_administrators_terminal(bed):
+    role, text = "red/\x9b2J", ESCAPES.strip()
+    web = SERVER | {"command": ["sh", "-c", f"echo '{text}'; exec httpd -f"], "volumes": ["data:/data"]}
+    web |= {"labels": {"note": text, "traefik.http.routers.odd.rule": text}, "secrets": ["key"]}
+    idle = CONTAINER | {"deploy": {"placement": {"constraints": ["node.hostname == \x9b2J"]}}}
+    (bed.stack_file("odd").parent / "key").write_text("key")
+    stack = {"services": {"web": web, "idle": idle}, "volumes": {"data": {}}, "secrets": {"key": {"file": "key"}}}
+    bed.up("odd", stack, "-d", "--role", role, "--message", "\x9b2J")
+    failing = "--role", role, "--user", "nobody", "--name", "\x9b2J", f"echo '{text}'; exit 1"
+    bed.cli("batch", "run", *failing, user="mallory", status=ANY)
+    until("the tenant's copy", lambda: bed.copies("odd-web"))
+    outputs = {line: bed.text(*line.replace("ROLE", role).split(), status=ANY) for line in re.split("[;\n]", READS)}
+    assert not [line for line, output in outputs.items() if "no such" in output]
+    assert not {line: output for line, output in outputs.items() if CONTROL.search(output)}
+
+
+# ---- restore tests ----
+
+
+def report(bed, user, role, stack, error="", status=200):
+    result = {"role": role, "stack": stack, "duration_ms": 1} | ({"error": error} if error else {})
+    return bed.api("POST", "backups/tests", result, user=user, status=status)
+
+
+def last_test(bed, user):
+    test = bed.get("backups/status", user).get("last_test", {})
+    return test.get("stack"), test.get("error")
+
+
+def test_a_result_requires_a_stack_that_the_caller_may_run(bed):
+    deploy(bed, "admin", "vault", {"db": CONTAINER | {"volumes": ["data:/data"]}}, "red", volumes={"data": {}})
+    report(bed, "mallory", "red", "none", status=404)
+    report(bed, "mallory", "red", "vault" + ESCAPES, status=400)
+    report(bed, "mallory", "red/" + ESCAPES, "vault", status=400)
+    report(bed, "mallory", "red", "vault", status=403)
+    report(bed, "carol", "red", "vault")
+
+
+def test_an_error_text_stays_text(bed):
+    deploy(bed, "mallory", "mine", {"db": IDLE})
+    report(bed, "mallory", "red", "mine", f"broken{ESCAPES}\nhealth")
+    output = bed.text("status", status=ANY)
+    assert "broken?[2J?2J???health" in output and not CONTROL.search(output)
+
+
+@pytest.mark.parametrize("level", [5, 6])
+def test_a_tenant_cannot_clear_another_roles_failure(bed, level):
+    bed.raise_level(level)
+    deploy(bed, "bob", "shop", {"db": IDLE})
+    deploy(bed, "mallory", "mine", {"db": IDLE})
+    report(bed, "mallory", "red", "mine")
+    report(bed, "bob", "blue", "shop", "db is unhealthy")
+    report(bed, "mallory", "red", "mine", "mine too")
+    assert len(warnings(bed, "BACKUP_TEST_FAILED")) == (2 if level == 6 else 1)
+    report(bed, "mallory", "red", "mine")
+    assert last_test(bed, "bob") == last_test(bed, "admin") == ("shop", "db is unhealthy")
+    assert [warning["next"] for warning in warnings(bed, "BACKUP_TEST_FAILED")] == ["db is unhealthy"]
+    assert b"\nconclave_backup_test_failed 1" in bed.api("GET", "/metrics/services").body
+    report(bed, "bob", "blue", "shop")
+    assert not warnings(bed, "BACKUP_TEST_FAILED")
+
+
+def test_each_stack_keeps_its_own_result_until_backups_are_disabled(bed):
+    deploy(bed, "bob", "shop", {"db": IDLE})
+    deploy(bed, "mallory", "mine", {"db": IDLE})
+    report(bed, "mallory", "red", "mine", "broken")
+    report(bed, "bob", "blue", "shop")
+    assert (last_test(bed, "bob"), last_test(bed, "mallory")) == (("shop", None), ("mine", "broken"))
+    bed.down("mine", "--role", "red", user="mallory")
+    until("the warning ends with its stack", lambda: not warnings(bed, "BACKUP_TEST_FAILED"))
+    bed.cli("backup", "disable", "--yes")
+    assert b"\nconclave_backup_test_failed " not in bed.api("GET", "/metrics/services").body
