@@ -27,6 +27,15 @@ def alerts(hook):
     return [(one["event"], one["kind"], one["name"]) for one in messages.values()]
 
 
+def assert_only_an_unrelated_crash_has_its_own_alert(bed, hook):
+    """Only `client` names the lost database, and neither service declares a dependency."""
+    crashes = service_on("a2", command="false", restart="always")
+    bed.up("late", {"services": {"other": crashes, "client": crashes | {"environment": {"DB": "shop-db:5432"}}}}, "-d")
+    hook.hears("began", "service", "late-other")
+    assert "late-other" not in hook.hears("began", "machine", "a3", "late-client")["message"]
+    bed.down("late", "-d")
+
+
 def test_a_dead_host_causes_one_message_and_no_firewall_advice(where):
     with receiving() as hook, Testbed(where / "c", masters=3, agents=3, images=True, hosts=Namespaces) as bed:
         services = {"db": service_on("a3"), "web": service_on("a1", depends_on=["db"]), "cache": service_on("a2")}
@@ -47,11 +56,14 @@ def test_a_dead_host_causes_one_message_and_no_firewall_advice(where):
         until("the symptoms have lasted", symptoms_are_old_enough_to_fire, pause=1)
         status = bed.text("status", status=2)
         assert "NETWORK_PEER_SILENT" in status and "UDP" not in status
+        assert alerts(hook) == [("began", "machine", "a3")]
+        assert_only_an_unrelated_crash_has_its_own_alert(bed, hook)
         tool("ip", "link", "set", "a3", "up")
         master.start()
         hook.hears("ended", "machine", "a3")
         print(bed.must("incidents"), bed.must("incidents", bed.json("incidents")[0]["id"]), reason)
-        assert alerts(hook) == [("began", "machine", "a3"), ("ended", "machine", "a3")]
+        later = [one for one in alerts(hook)[1:] if one[2] != "late-other"]
+        assert later == [("began", "machine", "a3"), ("ended", "machine", "a3")]  # The first is the update.
 
         bed.cli("config", "set", "webhook_grouping", 0)
         tool("ip", "link", "set", "a3", "down")

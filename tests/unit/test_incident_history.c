@@ -229,6 +229,19 @@ static void one_alert_follows_a_cause_and_hides_nothing_else(void **unused) {
     assert_string_equal(messages_within(60), "+a fails|+b fails|+c fails|-host1|");
 }
 
+static void a_crash_soon_after_a_failed_machine_has_its_own_alert(void **unused) {
+    (void)unused;
+    webhook_set(1);
+    uint64_t machine = MACHINE("host1");
+    service_fails("a", "host1");
+    assert_string_equal(messages_within(5), "");
+    uint64_t crash = BEGIN(INCIDENT_SERVICE, "other", "4", "COPIES_FAILING", .role = "a");
+    problem_append(&lead.problems, &(struct problem){"service", "other", .text = "crashes", .severity = SEVERITY_DOWN,
+                                                     .delay_ms = PROBLEM_DELAY_MS});
+    assert_string_equal(messages_within(30), "+host1 it is silent. Affected: service a (down)|+other crashes|");
+    assert_int_not_equal(incident_of(crash), machine);
+}
+
 /* Starts a cut of host1, which runs master 1. */
 static const struct drill *drill_start(void) {
     DrillReport plan = CONCLAVE__DRILL_API__DRILL__INIT;
@@ -310,6 +323,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_full_class_drops_only_its_own_ended_entries, set_up, tear_down),
         cmocka_unit_test_setup_teardown(overlapping_in_time_is_not_a_common_cause, set_up, tear_down),
         cmocka_unit_test_setup_teardown(one_alert_follows_a_cause_and_hides_nothing_else, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_crash_soon_after_a_failed_machine_has_its_own_alert, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_failure_outside_a_drill_has_its_own_incident_and_an_unmarked_alert, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_failure_outside_the_target_fails_the_drill, set_up, tear_down),

@@ -128,13 +128,10 @@ static bool fault_explains(const struct incident_entry *fault, const struct inci
     return fault->kind == INCIDENT_MACHINES ? soon : of_agent && share_machine(e, fault);
 }
 
-/* A service may also crash because another one of its role has lost its machine, without declaring the dependency. */
 static bool service_explains(const struct incident_entry *other, const struct incident_entry *e) {
     if (!entry_severity(other) || !begins_during(e, other, AFTERMATH_MS)) return false;
     if (e->subject[1]) return !strcmp(other->name, e->subject + 1);
-    if (!strcmp(other->name, e->name)) return other->number < e->number && !strcmp(other->role, e->role);
-    return entry_severity(other) == SEVERITY_DOWN && *other->machine && !strcmp(other->role, e->role) &&
-           !strcmp(e->cause, SERVICE_REASON_COPIES_FAILING) && distance_ms(e, other) <= SOON_MS;
+    return !strcmp(other->name, e->name) && other->number < e->number && !strcmp(other->role, e->role);
 }
 
 static bool is_outage(const struct incident_entry *fault) {

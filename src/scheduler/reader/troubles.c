@@ -9,8 +9,10 @@
 #include "base/reason_codes.h"
 #include "scheduler/reader/problem.h"
 #include "scheduler/reader/services/diagnosis.h"
+#include "scheduler/reader/services/needs.h"
 #include "scheduler/state/notices.h"
 #include "scheduler/state/volumes/homes.h"
+#include "services/spec/references.h"
 #include "wire/health/agents.h"
 
 #define OUTAGE_DELAY_MS 40000 /* a service that stays down fires an alert, whatever explains it */
@@ -39,8 +41,37 @@ static uint32_t failed_agent_of(const struct view *view, const struct service *s
     return 0;
 }
 
+struct lost_services { /* those that are down because their machine has failed; found on first use */
+    bool searched;
+    struct bits numbers;
+};
+
+/* A service may crash without one that it refers to, although it does not declare the dependency. Returns the number of
+ * such a service that has lost its machine, or 0. Failing at the same time proves no connection. */
+static uint64_t lost_reference_of(const struct view *view, const struct service *service, struct lost_services *lost) {
+    const struct state *state = view->state;
+    for (const struct service *s = NULL; !lost->searched && (s = state_service_next(state, s ? s->number : 0));) {
+        if (s->job || !failed_agent_of(view, s)) continue;
+        const struct service_facts facts = service_facts_of(view, s);
+        if (service_health_of(&facts).outage) (void)bits_add(&lost->numbers, s->number);
+    }
+    lost->searched = true;
+    if (lost->numbers.count == 0) return 0;
+    struct references references;
+    uint64_t number = 0;
+    references_find(state_version(state, service->version)->parsed, &references);
+    while ((number = bits_next(&lost->numbers, number))) {
+        const struct service *other = state_service(state, number);
+        if (other->framework != service->framework) continue;
+        if (references_have(&references, other->name, state_version(state, other->version)->parsed)) break;
+    }
+    references_done(&references);
+    return number;
+}
+
 /* An outage is one problem, although its reason changes. So is a failed update with its rollback. */
-static void service_append(struct buf *list, const struct view *view, const struct diagnosis *d) {
+static void service_append(struct buf *list, const struct view *view, const struct diagnosis *d,
+                           struct lost_services *lost) {
     char text[NOTICE_TEXT_MAX + 1], version[32];
     struct problem p = {d->service->job ? "job" : "service",
                         d->service->name,
@@ -52,6 +83,8 @@ static void service_append(struct buf *list, const struct view *view, const stru
                         .code = d->missing ? SERVICE_REASON_DEPENDENCY_DOWN : d->reason_code,
                         .delay_ms = PROBLEM_DELAY_MS};
     if (!p.agent && d->missing) p.agent = failed_agent_of(view, d->missing);
+    if (!p.agent && !p.dependency && p.code && !strcmp(p.code, SERVICE_REASON_COPIES_FAILING))
+        p.dependency = lost_reference_of(view, d->service, lost);
     if (d->reason.len) (void)snprintf(text, sizeof text, "%.*s", (int)d->reason.len, (const char *)d->reason.data);
     if (!d->health.trouble) p.delay_ms = d->health.severity == SEVERITY_DOWN ? OUTAGE_DELAY_MS : PROBLEM_NEVER;
     if (d->health.severity <= SEVERITY_DEGRADED) p.cause = d->missing ? SERVICE_REASON_DEPENDENCY_DOWN : d->reason_code;
@@ -64,18 +97,21 @@ static void service_append(struct buf *list, const struct view *view, const stru
 }
 
 /* The client of a one-off job sees its end. */
-static void service_list(struct buf *list, const struct view *view, const struct service *service, int64_t *budget) {
+static void service_list(struct buf *list, const struct view *view, const struct service *service, int64_t *budget,
+                         struct lost_services *lost) {
     struct diagnosis d;
     if (state_version(view->state, service->version)->parsed->one_off) return;
     diagnose(view, service, budget, &d);
-    if (d.health.severity != SEVERITY_NONE) service_append(list, view, &d);
+    if (d.health.severity != SEVERITY_NONE) service_append(list, view, &d, lost);
     diagnosis_done(&d);
 }
 
 void troubles_write(struct json_writer *w, const struct question *q, const struct view *view) {
     int64_t budget = DIAGNOSIS_BUDGET;
+    struct lost_services lost = {0};
     for (const struct agent *a = NULL; view_goes_on(view, w) && (a = state_agent_next(view->state, a ? a->number : 0));)
         if (!q->without_machines) machine_list(w->out, view, a);
     for (const struct service *s = NULL; view_goes_on(view, w) && (s = question_service_after(q, view->state, s));)
-        service_list(w->out, view, s, &budget);
+        service_list(w->out, view, s, &budget, &lost);
+    bits_clear(&lost.numbers);
 }
