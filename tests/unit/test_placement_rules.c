@@ -116,6 +116,43 @@ static void new_volumes_share_a_machine_in_a_large_cluster(void **unused) {
     assert_apart("db", "web");
 }
 
+#define PUBLISHES    ",'network_mode':'host'"
+#define CONNECTS(to) ",'environment':[{'key':'URL','value':'postgres://" to ":5432/shop'}]"
+
+static void a_volume_that_is_not_needed_to_serve_stays_apart(void **unused) {
+    (void)unused;
+    static const struct {
+        const char *name, *spec, *web;
+    } cases[] = {
+        {"dumps", STORES("dumper", "dumps") NEEDS("db"), PUBLISHES NEEDS("db") CONNECTS("cache")},
+        {"dumps", STORES("dumper", "dumps"), PUBLISHES NEEDS("db") CONNECTS("cache")},
+        {"dumps", STORES("dumper", "dumps") CONNECTS("db"), PUBLISHES},
+        {"dumps", STORES("dumper", "dumps") NEEDS("db"), NEEDS("db") CONNECTS("cache")},
+        {"backup", STORES("dumper", "dumps") NEEDS("db") PUBLISHES, PUBLISHES},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        if (i > 0) rig_close(&rig);
+        cluster_open(4);
+        put(cases[i].name, 1, UNSIZED, ANYWHERE, cases[i].spec);
+        put("db", 1, UNSIZED, ANYWHERE, STORES("db", "rows"));
+        put("cache", 1, UNSIZED, ANYWHERE, STORES("cache", "keys"));
+        deploy("web", 1, UNSIZED, ANYWHERE, cases[i].web);
+        assert_together("db", "cache");
+        assert_apart("db", cases[i].name);
+    }
+}
+
+static void the_volumes_behind_an_entry_share_a_machine(void **unused) {
+    (void)unused;
+    cluster_open(4);
+    put("db", 1, UNSIZED, ANYWHERE, STORES("db", "rows"));
+    put("app", 1, UNSIZED, ANYWHERE, STORES("app", "uploads") NEEDS("db"));
+    put("admin", 1, UNSIZED, ANYWHERE, STORES("admin", "settings") NEEDS("db") PUBLISHES);
+    deploy("web", 1, UNSIZED, ANYWHERE, PUBLISHES CONNECTS("app"));
+    assert_together("db", "app");
+    assert_together("db", "admin");
+}
+
 static void members_with_the_same_image_and_copies_with_their_own_volumes_spread(void **unused) {
     (void)unused;
     cluster_open(3);
@@ -346,6 +383,8 @@ static void the_search_for_room_reaches_the_end_of_a_large_cluster(void **unused
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(new_volumes_share_a_machine_in_a_large_cluster),
+        TEST(a_volume_that_is_not_needed_to_serve_stays_apart),
+        TEST(the_volumes_behind_an_entry_share_a_machine),
         TEST(members_with_the_same_image_and_copies_with_their_own_volumes_spread),
         TEST(a_pinned_volume_attracts_others_but_a_constrained_one_does_not_follow),
         TEST(the_first_volume_leaves_room_for_the_others_and_a_full_machine_blocks_nobody),

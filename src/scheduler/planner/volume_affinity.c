@@ -5,6 +5,7 @@
 
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
+#include "scheduler/planner/serving_path.h"
 #include "scheduler/planner/sharing.h"
 #include "scheduler/state/volumes/host_paths.h"
 #include "scheduler/state/volumes/ties.h"
@@ -19,6 +20,8 @@ struct survey {
     const struct agent *peer_agents[PEERS_MAX];
     const struct version *unplaced_twins[AFFINITY_TWINS_MAX]; /* only those with constraints */
     unsigned peer_count, unplaced_twin_count;
+    struct bits auxiliary; /* services that the application does not need in order to serve */
+    bool is_needed;        /* the copy, or a service that must run with it */
     struct volume_affinity affinity;
 };
 
@@ -61,6 +64,12 @@ static bool group_may_follow(const struct survey *s) {
         has_service |= !s->ties.services[i]->job;
     }
     return has_service;
+}
+
+static bool group_is_needed(const struct survey *s) {
+    for (size_t i = 0; i < s->ties.found; i++)
+        if (!s->ties.services[i]->job && !bits_has(&s->auxiliary, s->ties.services[i]->number)) return true;
+    return false;
 }
 
 static bool is_twin(const struct survey *s, const struct version *peer) {
@@ -113,8 +122,10 @@ static bool peer_add(struct survey *s, const struct service *peer) {
         else if (has_placement_rules(version))
             s->unplaced_twins[s->unplaced_twin_count++] = version;
     } else if (s->peer_count < PEERS_MAX) {
-        const struct agent *agent = s->peer_agents[s->peer_count++] = storing_agent(s, peer);
-        if (agent || peer->stopped) return true;
+        bool belongs_together = s->is_needed && !bits_has(&s->auxiliary, peer->number);
+        const struct agent *agent = belongs_together ? storing_agent(s, peer) : NULL;
+        s->peer_agents[s->peer_count++] = agent;
+        if (!belongs_together || agent || peer->stopped) return true;
         size_add(s, peer);
         if (version->parsed->n_constraints && !version->parsed->n_rules)
             s->affinity.constrained_version = version->number;
@@ -156,12 +167,15 @@ struct volume_affinity volume_affinity_find(const struct planner *p, const struc
     if (!version_writes_local_volume(p->view.state, version)) return (struct volume_affinity){0};
     struct survey s = {.planner = p, .state = p->view.state};
     ties_find_all(&s.ties, s.state, slot);
-    bool applies = group_may_follow(&s);
-    for (size_t i = 0; applies && i < s.ties.found; i++)
+    bool applies = s.ties.count > s.ties.found && group_may_follow(&s);
+    if (applies) auxiliary_services_find(s.state, s.ties.services[0], &s.auxiliary);
+    s.is_needed = applies && group_is_needed(&s);
+    for (size_t i = 0; s.is_needed && i < s.ties.found; i++)
         size_add(&s, s.ties.services[i]);
     for (size_t i = s.ties.found; applies && i < s.ties.count; i++)
         applies = peer_add(&s, s.ties.services[i]);
     ties_done(&s.ties);
+    bits_clear(&s.auxiliary);
     if (!applies || s.peer_count == 0) return (struct volume_affinity){0};
     s.affinity.agent = best_agent(&s, version);
     if (s.unplaced_twin_count) s.affinity.constrained_version = 0;

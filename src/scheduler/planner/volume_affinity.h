@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Prefers one machine for the new local volumes and host paths of a stack. Pure.
  *
- * An application usually needs all of its volumes, so each additional machine is another single point of failure.
+ * Each additional machine with a volume that the application needs is another single point of failure. Other volumes
+ * (serving_path.h) take no part, because a backup should not share the fate of its database.
  * Services with the same image are likely to be members of one database cluster, and are never drawn together. This is
  * only a preference of the leader for copies that have no home yet, so it never blocks a launch or moves a volume. */
 #ifndef CONCLAVE_SCHEDULER_PLANNER_VOLUME_AFFINITY_H
@@ -28,7 +29,7 @@ struct volume_launch { /* a proposed launch that will create a service's volumes
 
 /* Whether the version belongs to a stack, and all of its copies write a volume that only one machine stores. */
 bool version_writes_local_volume(const struct state *state, const struct version *version);
-/* For a slot without a home. It takes one pass over the services, as slot_home does. */
+/* For a slot without a home. It takes two passes over the services. */
 struct volume_affinity volume_affinity_find(const struct planner *p, const struct slot *slot);
 /* Whether another machine that is otherwise equal would be a better choice. */
 bool volume_affinity_avoids(const struct planner *p, const struct volume_affinity *affinity, const struct agent *agent);

@@ -21,7 +21,7 @@ static bool mounts_tie(const struct spec_mount *a, const struct spec_mount *b) {
     return (a->writes || b->writes) && host_paths_overlap(a->name, b->name);
 }
 
-static bool are_tied(const struct state *state, const struct service *a, const struct service *b) {
+bool services_are_tied(const struct state *state, const struct service *a, const struct service *b) {
     const struct policy *first = &wanted_of(state, a)->policy, *second = &wanted_of(state, b)->policy;
     for (uint32_t i = 0; i < first->mount_count; i++)
         for (uint32_t k = 0; k < second->mount_count; k++)
@@ -54,7 +54,7 @@ const struct service *ties_next(struct ties *ties) {
     const struct service *service = ties->services[ties->next++];
     for (size_t i = ties->found; i < ties->count; i++) {
         const struct service *other = ties->services[i];
-        if (!are_tied(ties->state, service, other)) continue;
+        if (!services_are_tied(ties->state, service, other)) continue;
         ties->services[i] = ties->services[ties->found];
         ties->services[ties->found++] = other;
     }

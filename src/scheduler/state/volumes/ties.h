@@ -20,6 +20,8 @@ void ties_init(struct ties *ties, const struct state *state, const struct servic
 const struct service *ties_next(struct ties *ties);
 void ties_done(struct ties *ties);
 
+/* Whether the two services of a stack are tied directly. */
+bool services_are_tied(const struct state *state, const struct service *a, const struct service *b);
 /* Whether the first service shares the network of the second. */
 bool service_is_guest_of(const struct state *state, const struct service *guest, const struct service *host);
 
