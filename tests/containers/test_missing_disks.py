@@ -138,6 +138,29 @@ def test_every_kind_of_task_waits(site):
     site.text("down", "-d", "plain", "job")
 
 
+@pytest.mark.parametrize("below", ["", "/films"])
+def test_a_reader_starts_with_a_warning_and_a_later_writer_still_waits(site, below):
+    disk = Disk(site.home / "mnt")
+    path = f"{disk.point}{below}"
+    site.deploy(f"{path}:/media:ro", sh="echo started")
+    site.agent_restart(disk.unmount)
+    site.resume()
+    site.until("the reader runs or waits", lambda: site.copies(site.db) or MISSING in site.alarms())
+    assert MISSING not in site.alarms() and str(disk.point) in site.alarm(CHANGED)["text"]
+    assert "was not mounted" in site.text("status")
+    site.deploy(f"{path}:/media:ro", sh="echo updated")
+    site.text("up", "-p", site.name)
+    site.text("compose", "run", "--rm", "db", "true")
+    site.text("run", "-d", "--name", "writer", "-v", f"{path}:/mnt", "echo row >>/mnt/rows; sleep 600")
+    site.alarm(MISSING)
+    assert not list(disk.point.rglob("rows"))
+    disk.mount()
+    site.rows_await(pathlib.Path(path), 1)
+    site.text("down", "writer")
+    site.text("stop", site.db)
+    site.resolved(CHANGED)
+
+
 @pytest.mark.parametrize("change", ["new disk", "copied"])
 def test_another_file_system_causes_only_a_warning(site, change, tmp_path):
     disk = Disk(tmp_path / "mnt")  # WHERE is below /run, where a tmpfs is exempt.

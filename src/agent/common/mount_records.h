@@ -21,7 +21,7 @@
 #define MOUNT_NOTE_MISSING ".missing" /* the task waits; the agent removes the note when the disk is back */
 #define MOUNT_NOTE_REBOUND ".rebound" /* the task waits, and a directory of the underlying disk is mounted there */
 #define MOUNT_NOTE_CHANGED ".changed" /* the task has started on another file system */
-#define MOUNT_NOTE_BARE    ".bare"    /* the task has started on files below the mount point */
+#define MOUNT_NOTE_BARE    ".bare"    /* the task has started although nothing is mounted there */
 
 #define MOUNT_UNIDENTIFIED "mounted"  /* any file system matches */
 #define MOUNT_ACCEPTED     "accepted" /* nothing needs to be mounted there */

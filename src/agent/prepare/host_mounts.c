@@ -59,13 +59,36 @@ static int directory_make(const struct job *job, const char *path, struct err *e
     return 0;
 }
 
+/* ---- a missing disk ---- */
+
+static bool list_covers(const char *list, const char *path) {
+    char *rest = text_of("%s", list);
+    for (const char *one; (one = strsep(&rest, ":")) != NULL;)
+        if (*one && path_within(path, one)) return true;
+    return false;
+}
+
+static bool would_create(const struct job *job, const char *path) {
+    return job->order->unmade_paths && is_missing(path) && !unmade_find(job, path);
+}
+
+/* A reader cannot write data to the wrong disk, and its disk may be optional, so it starts if it can. A one-off command
+ * mounts everything read-only by default, but it is of no use without the data that its service has written. */
+static bool starts_without_disk(const struct job *job, const struct container_volume *v) {
+    const char *written = job->order->unmade_paths;
+    if (!v->read_only) return false;
+    if (is_missing(v->source)) return would_create(job, v->source);
+    return !job_is_one_off(job) || !written || !list_covers(written, v->source);
+}
+
 int host_mounts_await(struct job *job, struct err *err) {
     const struct container_request *r = &job->request;
     const char *points[sizeof r->volumes / sizeof *r->volumes] = {0};
     int rc = 0;
     /* Several paths may be on one disk, so all are examined before the first wait ends. */
     for (size_t i = 0; i < r->volume_n; i++)
-        if (r->volumes[i].kind == VOLUME_HOST) points[i] = mount_guard_missing(job, r->volumes[i].source);
+        if (r->volumes[i].kind == VOLUME_HOST && !starts_without_disk(job, &r->volumes[i]))
+            points[i] = mount_guard_missing(job, r->volumes[i].source);
     for (size_t i = 0; rc == 0 && i < r->volume_n; i++) {
         const char *path = r->volumes[i].source;
         bool accepted = false;
@@ -92,11 +115,11 @@ int host_mount_open(const struct job *job, const char *path, struct err *err) {
     return rc ? rc : host_path_open(job, path, err);
 }
 
-int host_mount_check(const struct job *job, const char *path, struct err *err) {
-    const char *rest;
-    int rc = mount_guard_check(job, path, err);
+int host_mount_check(const struct job *job, const struct container_volume *v, struct err *err) {
+    const char *rest, *path = v->source;
+    int rc = starts_without_disk(job, v) ? 0 : mount_guard_check(job, path, err);
     if (rc) return rc;
-    bool creates = job->order->unmade_paths && is_missing(path) && !unmade_find(job, path);
+    bool creates = would_create(job, path);
     if (creates && parent_open(job, path, &rest) >= 0) return 0;
     int fd = creates ? host_path_open(job, path, err) : host_mount_open(job, path, err);
     return fd < 0 ? fd : 0;

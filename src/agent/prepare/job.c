@@ -112,6 +112,13 @@ bool job_room_made(const struct job *job, int disk_fd, const struct err *err) {
     return made || ++refusals == 1;
 }
 
+bool job_is_one_off(const struct job *job) {
+    static const char prefix[] = "CONCLAVE_ONE_OFF=";
+    for (size_t i = 0; i < job->order->n_env; i++)
+        if (!strncmp(job->order->env[i], prefix, strlen(prefix))) return true;
+    return false;
+}
+
 void job_progress(const struct job *job, const char *text) {
     int progress = openat(job->dir_fd, PREPARER_PROGRESS, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (progress < 0) return;

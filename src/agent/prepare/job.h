@@ -34,6 +34,8 @@ int job_open(struct job *ret, struct err *err);
 _Noreturn void job_exit(const struct job *job, int rc, const struct err *err);
 /* The same for a failure with a specific exit status. */
 _Noreturn void job_fail(const struct job *job, int status, const struct err *err);
+/* Whether the task is a one-off command, such as `compose run`. */
+bool job_is_one_off(const struct job *job);
 /* Says what takes time now. The agent passes it on as TASK_STARTING. */
 void job_progress(const struct job *job, const char *text);
 /* Waits until `bytes` are free on that disk. After a failure, job_room_made allows no further attempt. */

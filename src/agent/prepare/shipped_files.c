@@ -328,7 +328,7 @@ int shipped_files_put(const struct job *job, const Conclave__Secrets__Item *item
     s = (struct shipment){.job = job, .item = item, .notes = notes, .directory = directory};
     s.uid = item->has_uid ? item->uid : job->user.uid;
     s.gid = item->has_gid ? item->gid : job->user.gid;
-    s.one_off = *variable_find(job, "CONCLAVE_ONE_OFF=") != '\0';
+    s.one_off = job_is_one_off(job);
     conclave__secrets__shipped__init(&s.before);
     conclave__secrets__shipped__init(&s.wanted);
     int rc = shipped_load(notes, &note, err);

@@ -176,7 +176,7 @@ static int host_source_check(const struct job *job, const struct task_root *root
     struct stat st;
     bool exists = stat(v->source, &st) == 0;
     if (!exists && may_be_created(&job->request, v)) return 0;
-    int rc = v->kind == VOLUME_HOST ? host_mount_check(job, v->source, err) : host_path_open(job, v->source, err);
+    int rc = v->kind == VOLUME_HOST ? host_mount_check(job, v, err) : host_path_open(job, v->source, err);
     return rc < 0 ? rc : mount_point_check(job, root, v, !exists || S_ISDIR(st.st_mode), err);
 }
 
