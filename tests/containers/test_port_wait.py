@@ -34,6 +34,15 @@ def write(bed, stack, db):
     return "-p", stack, "-f", bed.stack_file(stack)
 
 
+def write_chain(bed, stack):
+    """`web` waits for the port of `db`, and `edge` waits for `web`."""
+    flags = write(bed, stack, {"expose": [8000]})
+    services = json.loads(flags[3].read_text())["services"]
+    services["edge"] = services["web"] | {"depends_on": {"web": {"condition": "service_healthy"}}}
+    flags[3].write_text(json.dumps({"services": services}))
+    return flags
+
+
 def assert_waits(bed, stack):
     web = f"{stack}-web"
 
@@ -60,7 +69,9 @@ def never_listening(bed, released):
     commands = [
         bed.spawn("up", "--atomic", *write(bed, "deaf", db)),
         bed.spawn("compose", *write(bed, "deafrun", db), "run", "web", "true"),
-        bed.spawn("up", *write(bed, "older", db), program=released),
+        bed.spawn("compose", *write(bed, "older", db), "up", "--atomic", "--wait", "--wait-timeout", 28, program=released),
+        bed.spawn("compose", *write(bed, "limit", db), "up", "--atomic", "--wait", "--wait-timeout", 28),
+        bed.spawn("up", "--atomic", "--wait", "28s", *write_chain(bed, "chain")),
     ]
     yield commands
     for command in commands:
@@ -113,8 +124,13 @@ def test_a_health_check_or_the_lack_of_ports_means_no_wait(bed):
     assert "db has no health check" in output and "listen" not in output
 
 
+@pytest.mark.parametrize("position", [2, 3, 4], ids=["older client", "compose up", "chain"])
+def test_the_wait_counts_toward_no_time_limit(never_listening, position):
+    finish(never_listening[position])
+
+
 def test_the_wait_ends_with_a_note_and_does_not_recur(bed, never_listening):
-    up, run, _ = map(finish, never_listening)
+    up, run = map(finish, never_listening[:2])
     assert all("not listening on port 8000; continuing anyway" in output for output in (up, run))
     flags = write(bed, "deaf", {"expose": [8000]})
     bed.cli("compose", *flags, "stop")

@@ -230,7 +230,7 @@ static int copies_judge(const struct startup *s, struct startup_member *m, const
     const char *state = m->was_active ? "running" : "started";
     if (goal.condition == CONDITION_HEALTHY) state = has_health_check(view) ? "healthy" : "running (no health check)";
     if (facts.accepted) service_say(client, "%s: %s", m->name, state);
-    return port_holds(s, m, view) ? WAIT_LONGER : WAIT_SUCCEEDED;
+    return port_holds(s, m, view) ? WAIT_FOR_PORT : WAIT_SUCCEEDED;
 }
 
 static int member_judge(void *ctx, struct awaited *service, const ServiceView *view) {
@@ -241,7 +241,7 @@ static int member_judge(void *ctx, struct awaited *service, const ServiceView *v
         stack_report("%s: not healthy after %" PRIu64 " s; see conclave why %s", m->name, s->wait_timeout_s, m->name);
         return WAIT_FAILED;
     }
-    if (m->port_wait_ms) return port_holds(s, m, view) ? WAIT_LONGER : WAIT_SUCCEEDED;
+    if (m->port_wait_ms) return port_holds(s, m, view) ? WAIT_FOR_PORT : WAIT_SUCCEEDED;
     if (m->action) return action_take(s, m, view, &service->version);
     if (replaced_copies_kill(s, view)) return s->compose->client.err.code;
     bool is_steady = !row->stopped && !row->deployment && !row->waits_for && row->version == service->version;
@@ -254,7 +254,13 @@ static void member_settled(void *ctx, const char *name, bool succeeded) {
     m->has_failed = !succeeded;
 }
 
+static void time_limit_pause(void *ctx, uint64_t ms) {
+    struct startup *s = ctx;
+    s->begun_ms += ms;
+}
+
 struct waiting startup_waiting(struct startup *s) {
     s->begun_ms = clock_mono_ms();
-    return (struct waiting){.ms = s->wait ? s->wait_timeout_s * 1000 : 0, .hooks = {member_judge, member_settled, s}};
+    return (struct waiting){.ms = s->wait ? s->wait_timeout_s * 1000 : 0,
+                            .hooks = {member_judge, member_settled, s, time_limit_pause}};
 }

@@ -15,6 +15,7 @@
 #include "cli/service/logs.h"
 #include "cli/service/show.h"
 #include "cli/service/volume_find.h"
+#include "services/spec/exposed_ports.h"
 #include "services/spec/proxy_labels.h"
 #include "services/spec/spec_order.h"
 #include "wire/health/services.h"
@@ -23,6 +24,8 @@
 #define LOOK_MS      200
 #define EXPLAIN_MS   1000
 #define COPIES_SHOWN 20
+#define CHAIN_MAX    8 /* dependencies of other commands that are searched for a port wait */
+#define PAUSE_MAX_MS ((uint64_t)CHAIN_MAX * PORT_WAIT_MS) /* for one service */
 
 enum outcome { GOES_ON, SUCCEEDED, FAILED };
 
@@ -38,8 +41,10 @@ struct watch {
     uint32_t checksum;
     uint64_t probed_ms; /* when a copy was last asked for its health */
     bool update_failed, health_told, skip_told, unchecked_told;
-    bool unpinned; /* its version had no digest at the last look */
-    bool stays;    /* the update has turned out to be needless, and its new copy leaves */
+    bool pauses;        /* a port wait delayed it at the last look */
+    uint64_t paused_ms; /* in total */
+    bool unpinned;      /* its version had no digest at the last look */
+    bool stays;         /* the update has turned out to be needless, and its new copy leaves */
     char said[400];
     const struct watch *all; /* of this command */
     size_t count;
@@ -420,12 +425,32 @@ static void unchecked_note(struct watch *w, const ServiceRow *s) {
     }
 }
 
-/* The leader ends this wait by itself, so only an explicit time limit applies. */
+/* The leader ends this wait by itself, and it counts toward no time limit. */
 static enum outcome port_wait_judge(struct watch *w, const ServiceRow *s) {
     if (!w->how->ms) w->begun_ms = w->since_ms = clock_mono_ms();
-    if (time_over(w, 0)) return give_up(w, "%s The service will then start automatically.", s->reason);
+    if (!w->pauses && time_over(w, 0)) return give_up(w, "%s The service will then start automatically.", s->reason);
     progress_say(w, s->reason);
     return GOES_ON;
+}
+
+static bool is_followed(const struct watch *w, const char *name) {
+    for (const struct watch *other = w->all; other < w->all + w->count; other++)
+        if (other->outcome == GOES_ON && !strcmp(other->awaited.name, name)) return true;
+    return false;
+}
+
+/* Whether the service waits for a port, or for a service of another command that does. */
+static bool is_behind_port_wait(const struct watch *w, const ServiceRow *s) {
+    struct arena arena;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    for (unsigned n = 0; n < CHAIN_MAX && s->waits_for && !is_followed(w, s->waits_for); n++) {
+        ServiceView *view = NULL;
+        if (service_look(w->c, s->waits_for, &arena, &view) || !view) break;
+        s = view->services[0];
+    }
+    bool waits = !s->waits_for && !s->cron && awaits_port(s);
+    arena_done(&arena);
+    return waits;
 }
 
 /* The version has no time limit while this command follows what it waits for. */
@@ -437,7 +462,7 @@ static enum outcome held_judge(struct watch *w, const ServiceRow *s) {
     if (followed && other->outcome == GOES_ON && !w->how->ms) w->begun_ms = w->since_ms = clock_mono_ms();
     for (size_t i = 0; i < s->n_depends_on; i++)
         hopeless |= !strcmp(s->depends_on[i]->state, "blocked") && !(followed && other->outcome == GOES_ON);
-    if (hopeless || time_over(w, 0))
+    if (hopeless || (!w->pauses && time_over(w, 0)))
         return give_up(w, "%s The service will start automatically once this condition is met.", s->reason);
     if (!s->trouble) progress_say(w, s->reason);
     return GOES_ON;
@@ -585,9 +610,11 @@ static int outcome_update(struct watch *w, const ServiceView *view) {
     if (view) unchecked_note(w, view->services[0]);
     int verdict = view && hooks->judge ? hooks->judge(hooks->ctx, &w->awaited, view) : WAIT_AS_USUAL;
     if (verdict < 0) return verdict;
+    bool may_pause = view && !w->how->detach && w->awaited.version && w->paused_ms < PAUSE_MAX_MS;
+    w->pauses = may_pause && (verdict == WAIT_FOR_PORT || is_behind_port_wait(w, view->services[0]));
     if (verdict == WAIT_AS_USUAL)
         w->outcome = judge(w, view);
-    else if (verdict == WAIT_LONGER)
+    else if (verdict == WAIT_LONGER || verdict == WAIT_FOR_PORT)
         w->begun_ms = w->since_ms = clock_mono_ms();
     else
         w->outcome = verdict == WAIT_SUCCEEDED ? SUCCEEDED : FAILED;
@@ -622,6 +649,7 @@ static int watch_look(struct watch *w, bool alone) {
 struct service_watch {
     size_t count, open, failed;
     int rc;
+    uint64_t polled_ms;
     struct watch watches[];
 };
 
@@ -637,7 +665,30 @@ struct service_watch *service_watch_begin(struct service_client *c, const struct
     return all;
 }
 
+static uint64_t time_shift(uint64_t time_ms, uint64_t by_ms, uint64_t now_ms) {
+    return time_ms + by_ms < now_ms ? time_ms + by_ms : now_ms;
+}
+
+/* A port wait delays every service that comes later in the order, so it stops the clocks of the whole command. */
+static void port_wait_discount(struct service_watch *all) {
+    const uint64_t now = clock_mono_ms(), elapsed_ms = now - all->polled_ms;
+    const struct wait_hooks *hooks = NULL;
+    all->polled_ms = now;
+    for (struct watch *w = all->watches; w < all->watches + all->count; w++) {
+        if (!w->pauses || w->outcome != GOES_ON) continue;
+        w->paused_ms += elapsed_ms;
+        hooks = &w->how->hooks;
+    }
+    if (!hooks) return;
+    for (struct watch *w = all->watches; w < all->watches + all->count; w++) {
+        w->begun_ms = time_shift(w->begun_ms, elapsed_ms, now);
+        w->since_ms = time_shift(w->since_ms, elapsed_ms, now);
+    }
+    if (hooks->paused) hooks->paused(hooks->ctx, elapsed_ms);
+}
+
 bool service_watch_poll(struct service_watch *all) {
+    port_wait_discount(all);
     for (struct watch *w = all->watches; w < all->watches + all->count && all->rc == 0; w++) {
         if (w->outcome != GOES_ON) continue;
         all->rc = watch_look(w, all->count == 1 && !w->c->says_on_stderr);

@@ -8,7 +8,8 @@
 
 struct awaited;
 
-enum wait_verdict { WAIT_AS_USUAL, WAIT_LONGER, WAIT_SUCCEEDED, WAIT_FAILED };
+/* WAIT_FOR_PORT is like WAIT_LONGER, and also pauses the time limits of the command's other services. */
+enum wait_verdict { WAIT_AS_USUAL, WAIT_LONGER, WAIT_FOR_PORT, WAIT_SUCCEEDED, WAIT_FAILED };
 
 struct wait_hooks {
     /* Is asked first at each poll of a service that exists. Returns an enum wait_verdict or an error. */
@@ -16,6 +17,8 @@ struct wait_hooks {
     /* Reports the final outcome for a service. May be NULL. */
     void (*settled)(void *ctx, const char *name, bool succeeded);
     void *ctx;
+    /* Reports time that was spent waiting for a dependency's port, and counts toward no limit. May be NULL. */
+    void (*paused)(void *ctx, uint64_t ms);
 };
 
 struct waiting {

@@ -171,6 +171,7 @@ void planner_lead(struct planner *p, bool leads) {
     bits_clear(&p->due);
     bits_clear(&p->mounting);
     bits_clear(&p->needed);
+    bits_clear(&p->port_wait_exempt);
     bits_clear(&p->contenders);
     bits_clear(&p->room_seekers);
     p->needed_until_ms = 0;

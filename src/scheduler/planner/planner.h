@@ -89,6 +89,9 @@ void planner_run(struct planner *planner);
 /* A command was applied with this outcome, or dropped (NULL). */
 void planner_settle(struct planner *planner, struct planner_ticket ticket, const struct outcome *outcome);
 
+/* Sets whether the service's next version starts without a port wait (port_wait.h). It lasts until the term ends. */
+void planner_port_wait_exempt(struct planner *planner, const char *service, bool exempt);
+
 /* Has all slots of the next service looked at as if they had changed. Returns how many these are. */
 uint32_t planner_audit(struct planner *planner);
 /* Looks at every slot. 0, or ERR_CORRUPT with one that is forgotten (invariant planner_misses_nothing). */

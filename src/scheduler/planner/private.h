@@ -161,6 +161,9 @@ struct planner {
     struct bits needed;       /* services on which one depends that is ending */
     uint64_t needed_until_ms; /* from when they are found anew */
 
+    /* port_wait.c */
+    struct bits port_wait_exempt; /* hashed names of services */
+
     /* precedence.c */
     struct bits contenders; /* services that may be constrained and lack a copy */
 

@@ -12,6 +12,7 @@
 #include "scheduler/state/services/setup_steps.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "scheduler/state/services/sticky.h"
+#include "scheduler/state/services/unchecked.h"
 #include "services/spec/exposed_ports.h"
 #include "wire/health/services.h"
 
@@ -23,7 +24,8 @@
 struct timer {
     uint64_t progress; /* a fingerprint; the deadline starts again when it changes */
     uint64_t since_ms, retry_ms;
-    uint64_t failed; /* the revision whose failure was seen last */
+    uint64_t port_wait_end_ms; /* by then, the last port wait that was seen has ended */
+    uint64_t failed;           /* the revision whose failure was seen last */
 };
 
 struct review {
@@ -32,6 +34,7 @@ struct review {
     uint64_t now_ms, progress, work;
     const struct service *pending; /* the unfinished service with the longest deadline */
     uint64_t limit_ms;
+    bool is_held;            /* a changed service waits for its dependencies */
     bool searched, replaces; /* the cached result of replaces_services */
     char failure[REVISION_FAILURE_MAX + 1];
 };
@@ -125,9 +128,23 @@ static bool copies_review(struct review *r, const struct service *s, const struc
     return deployment_verdict_of(&rules, &facts) == DEPLOYMENT_SUCCEEDED;
 }
 
-/* Waiting for a port never fails a deployment. */
-static uint64_t port_wait_allowance_ms(const struct state *state, const struct version *version) {
-    return order_wait(state, version).state == ORDER_MET ? PORT_WAIT_MS : 0;
+static bool awaits_dependency_port(const struct state *state, const struct version *version) {
+    const struct service *s = state_service(state, version->service);
+    if (!s || s->stopped) return false;
+    const struct version *wanted = state_version(state, s->version);
+    return order_wait(state, wanted).state == ORDER_MET && order_wait_with_ports(state, wanted).dependency;
+}
+
+/* Waiting for a port never fails a deployment. The service that waits may be an unchanged one that a changed one
+ * depends on, and its wait continues while the dependency restarts. */
+static void port_waits_review(struct review *r, struct timer *timer) {
+    if (!r->is_held) return;
+    for (size_t i = 0; i < revision_size(r->revision); i++) {
+        if (!awaits_dependency_port(r->state, revision_member(r->state, r->revision, i).version)) continue;
+        timer->since_ms = r->now_ms;
+        timer->port_wait_end_ms = r->now_ms + PORT_WAIT_MS + RETRY_MS;
+        return;
+    }
 }
 
 /* A volume conversion that advances is progress, for its users and for the services that wait for them. */
@@ -153,7 +170,8 @@ static void member_review(struct review *r, const struct version *version) {
     progress_add(r, s->job ? 0 : s->progress_ms);
     conversions_review(r, s, &wanted->policy);
     if (version_held(wanted) && !(s->job && (r->revision->restored || !spec_is_awaited(wanted->parsed)))) {
-        await(r, s, rollout->deadline_ms + port_wait_allowance_ms(r->state, wanted));
+        r->is_held = true;
+        await(r, s, rollout->deadline_ms);
     } else if (s->job) {
         job_review(r, s, wanted);
     } else if (!copies_review(r, s, wanted) || s->phase != SERVICE_STEADY) {
@@ -190,12 +208,14 @@ static bool revision_review(struct review *r, const struct stack_record *stack, 
     if (submitting) r->limit_ms = submit_limit_ms(r, stack_revision(stack, revision->base));
     if (timer->progress != r->progress) timer->since_ms = r->now_ms;
     timer->progress = r->progress;
+    port_waits_review(r, timer);
     if (*r->failure && revision->creates && revision->atomic && timer->failed != revision->number) {
         timer->failed = revision->number;
         timer->retry_ms = r->now_ms + REPORT_MS;
     }
     if (*r->failure || (!submitting && !r->pending)) return true;
     if (r->now_ms < time_add(timer->since_ms, r->limit_ms)) return false;
+    if (r->is_held && r->now_ms < timer->port_wait_end_ms) return false;
     if (submitting)
         (void)snprintf(r->failure, sizeof r->failure, "the client stopped before it had submitted all changes");
     else

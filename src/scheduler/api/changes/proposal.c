@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "net/join_token.h"
+#include "net/master_headers.h"
 #include "scheduler/api/changes/request_key.h"
 #include "scheduler/api/changes/response.h"
 #include "scheduler/state/requests/change_result.h"
@@ -58,6 +59,25 @@ static void on_applied(void *ctx, int status, const struct outcome *outcome) {
     pending_free(p);
 }
 
+/* Clients before 0.5.0 name no version. They send libcurl's default headers, and never an idempotency key. */
+static bool is_from_client_before_0_5(const struct http_request *request) {
+    return http_request_header(request, "Accept") && !http_request_header(request, "User-Agent") &&
+           !http_request_header(request, IDEMPOTENCY_KEY_HEADER);
+}
+
+/* Such a client counts the wait for a dependency's port toward a time limit that the leader does not know, so its
+ * deployments do not wait, as in its own release. */
+static void port_waits_choose(const struct call *call, const Conclave__Log__Command *command) {
+    const Conclave__Log__ServicePutAll *all = command->service_put_all;
+    if (!all && !command->service_put) return;
+    struct planner *planner = planning_planner(call->parts->planning);
+    bool is_old = is_from_client_before_0_5(call->request);
+    for (size_t i = 0; i < (all ? all->n_puts : 1); i++) {
+        const Conclave__Log__ServicePut *put = all ? all->puts[i] : command->service_put;
+        planner_port_wait_exempt(planner, put->name, is_old);
+    }
+}
+
 bool call_propose_with(const struct call *call, const struct command *command, struct proposal_options options) {
     struct pending *p = pending_new(call, &options);
     if (request_key_of(call, &p->key)) {
@@ -65,6 +85,7 @@ bool call_propose_with(const struct call *call, const struct command *command, s
         p->key.message.draft = p->draft;
         command->message->idempotency = &p->key.message;
     }
+    port_waits_choose(call, command->message);
     int rc = options.submit ? options.submit(call, command, on_applied, p)
                             : leader_propose(call->lead, call->principal, command, on_applied, p);
     command->message->idempotency = NULL;
