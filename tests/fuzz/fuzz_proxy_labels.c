@@ -7,6 +7,7 @@
 #include "scheduler/reader/proxy/traefik.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/networks.h"
+#include "services/proxy/client_rules.h"
 #include "services/proxy/reach.h"
 #include "services/proxy/urls.h"
 #include "wire/json.h"
@@ -21,6 +22,15 @@ static void apply(struct state *state, uint64_t index, struct made made) {
     struct err err;
     (void)made_apply(state, index, 0, made, &outcome, &effects, &err);
     effects_done(&effects);
+}
+
+static void client_rules_check(const Conclave__Services__Spec *spec) {
+    struct proxy_set set;
+    proxy_set_read(spec, &set);
+    for (const struct proxy_object *o = set.objects; o < set.objects + set.object_count; o++)
+        for (const struct proxy_setting *s = o->settings; s; s = s->next)
+            CHECK(client_rule_judge(o, s, (struct ipv4_range){0x0ac00000, 12}) <= CLIENT_RULE_TOO_NARROW);
+    proxy_set_done(&set);
 }
 
 /* A page makes links of them. */
@@ -54,6 +64,7 @@ static struct made service_of(const char *name, char **rest) {
     }
     CHECK(!proxy_reach_find(&spec, &spec, (struct ipv4_range){0}).key); /* What is allowed may stay. */
     urls_check(&spec);
+    client_rules_check(&spec);
     return make_packed(COMMAND(service_put, .name = (char *)name, .role = (char *)name, .spec = &spec)->message);
 }
 

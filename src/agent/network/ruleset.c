@@ -7,6 +7,7 @@
 #include "agent/network/kernel/connections.h"
 #include "agent/network/public_addresses.h"
 #include "agent/network/rules.h"
+#include "wire/overlay/visitors.h"
 
 static const char sets[] =
     "map services { type ipv4_addr : verdict; }\n"
@@ -59,7 +60,7 @@ static const char guards[] =
 
 /* The priority lets the host's own translations go first. A packet for 127.0.0.1 that comes from outside is left for
  * the kernel to drop. A port is public at all addresses but those of $PRIVATE: an agent that shares its host has only
- * its own, and name servers keep theirs. */
+ * its own, and name servers keep theirs. A public client that a gateway has marked gets its address from visitors.h. */
 static const char translations[] =
     "chain published {\n"
     "  ip daddr $PUBLIC_BOUND ip daddr . meta l4proto . th dport vmap @bound_ports\n"
@@ -81,6 +82,8 @@ static const char translations[] =
     "}\n"
     "chain nat_source {\n"
     "  type nat hook postrouting priority 95;\n"
+    "  oifname $OWN ip dscp $VISITOR ip saddr & $IN_BLOCK == $GATEWAY ip saddr & $BLOCK_MASK @blocks"
+    " snat to ip saddr & 0.255.255.255 | " VISITOR_NETWORK "\n"
     "  ip saddr . ip saddr @selves oifname != $OURS masquerade fully-random\n"
     "  oifname $TUNNEL ip saddr & $BLOCK_MASK != @blocks masquerade fully-random\n"
     "  oifname $OURS ip saddr 127.0.0.0/8 masquerade fully-random\n"
@@ -104,7 +107,8 @@ static const char witness[] = "chain flow_note {\n"
                               "}\n";
 
 /* A connection is judged once, on the machine that begins it. The chain of a copy accepts its networks, and then goes
- * to `outside`, `refuse` or `anywhere`. Of the two pools only what is in use is ours, and the rest is outside. */
+ * to `outside`, `refuse` or `anywhere`. Of the two pools only what is in use is ours, and the rest is outside.
+ * Every packet of a public client is marked, because the copy's machine may take any of them for the first one. */
 static const char policy[] = "chain outside {\n"
                              "  ct original ip daddr @virtuals goto refuse\n"
                              "  ct status dnat accept\n"
@@ -123,6 +127,8 @@ static const char policy[] = "chain outside {\n"
                              "chain " RULES_MAIN_CHAIN " {\n"
                              "  type filter hook forward priority -10;\n"
                              "  tcp flags & syn == syn oifname $TUNNEL tcp option maxseg size set rt mtu\n"
+                             "  oifname $TUNNEL iifname != $OURS ip saddr != { " PRIVATE_IPV4_RANGES " }"
+                             " ip dscp set $VISITOR\n"
                              "  ct state established,related accept\n"
                              "  " PROBE_MATCH " accept\n"
                              "  iifname $OWN goto from_copy\n"
@@ -190,6 +196,8 @@ void ruleset_print(const struct topology *p, struct buf *ret) {
     public_addresses_define(&p->settings, ret);
     range_define("POOL", p->settings.pool, ret);
     (void)buf_printf(ret, "define BLOCK_MASK = " IPV4_FORMAT "\n", IPV4_PARTS(block_of(UINT32_MAX)));
+    (void)buf_printf(ret, "define IN_BLOCK = 0.0.0.%u\ndefine GATEWAY = 0.0.0.%u\ndefine VISITOR = %u\n",
+                     BLOCK_SPAN - 1, (unsigned)gateway_of(0), VISITOR_DSCP);
     if (shares)
         (void)buf_printf(ret, "define PRIVATE = { 0.0.0.0-" IPV4_FORMAT ", " IPV4_FORMAT "-255.255.255.255 }\n",
                          IPV4_PARTS(p->host - 1), IPV4_PARTS(p->host + 1));

@@ -243,9 +243,8 @@ int config_set_main(int argc, char **argv) {
                         "Cloud NAT addresses are not interface addresses and have no effect. This setting does not "
                         "restrict which clients can connect\n");
     if (o.output == OUTPUT_TABLE && !strcmp(key, "public_ipv6_addresses") && *value)
-        fprintf(stderr,
-                "conclave: note: services see IPv6 clients under an IPv4 address of the machine, so do not grant "
-                "access based on private addresses. The host firewall's input chain must allow the ports\n");
+        fprintf(stderr, "conclave: note: services see IPv6 clients under an IPv4 address, which is private only if the "
+                        "client's address is. The host firewall's input chain must allow the ports\n");
     if (o.output == OUTPUT_TABLE && !strcmp(key, "key_generation"))
         fprintf(stderr,
                 "conclave: note: the encryption keys are rotated only when the value of key_generation changes\n");

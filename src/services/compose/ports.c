@@ -68,7 +68,8 @@ static void port_add(struct stack_reader *r, const struct port_entry *e, const c
     if (is_public)
         stack_note(
             r, e->item,
-            "connections forwarded by another machine appear to come from a private network_pool address; mode: host "
+            "connections forwarded by another machine appear to come from a private network_pool address, or from "
+            "240.0.0.0/8 if the client is public; mode: host "
             "preserves the client address but only listens on the copy's machine, so pin the copy with a constraint");
     if (is_public && strncmp(address, "127.", strlen("127.")) != 0)
         stack_note(r, e->item,

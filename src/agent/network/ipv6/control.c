@@ -95,6 +95,8 @@ static void statuses_read(struct ipv6_control *c) {
         c->failure = (struct err){0};
         if (status->error && !c->port_taken)
             (void)err_sys(&c->failure, status->error, "listening on IPv6 port %u", (unsigned)status->failed_port);
+        /* A proxy that has outlived an older agent lets public clients appear private. The next update replaces it. */
+        if (!status->marks_visitors) proxy_stop(c);
         conclave__networks__proxy_status__free_unpacked(status, NULL);
     }
 }

@@ -206,6 +206,7 @@ static bool limits_choose(struct proxy *p) {
 
 static bool proxy_open(struct proxy *p, const char *work) {
     conclave__networks__proxy_status__init(&p->status);
+    p->status.has_marks_visitors = p->status.marks_visitors = true;
     if (chdir(work) != 0) return false;
     p->socket_file_fd = open("meta/" IPV6_PROXY_SOCKET, O_PATH | O_CLOEXEC);
     p->listeners_epoll_fd = epoll_create1(EPOLL_CLOEXEC);

@@ -1,14 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/network/ipv6/streams.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdbool.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/epoll.h>
 #include <sys/random.h>
 #include <unistd.h>
+
+#include "wire/networks.h"
+#include "wire/overlay/visitors.h"
 
 #define CHUNK_BYTES     65536
 #define CHUNKS_PER_TURN 8
@@ -65,6 +70,23 @@ static bool backend_connect(int fd, const Conclave__Networks__ProxyRoutes__Port 
     return fd >= 0 && (connect(fd, (const struct sockaddr *)&to, sizeof to) == 0 || errno == EINPROGRESS);
 }
 
+/* A program on this machine that connects to one of the machine's addresses has that address as its source. */
+static bool client_is_private(int fd) {
+    struct sockaddr_in6 client = {0}, own = {0};
+    char text[INET6_ADDRSTRLEN];
+    if (getpeername(fd, (struct sockaddr *)&client, &(socklen_t){sizeof client}) != 0 ||
+        getsockname(fd, (struct sockaddr *)&own, &(socklen_t){sizeof own}) != 0)
+        return false;
+    if (!memcmp(client.sin6_addr.s6_addr, own.sin6_addr.s6_addr, sizeof own.sin6_addr.s6_addr)) return true;
+    return inet_ntop(AF_INET6, &client.sin6_addr, text, sizeof text) && networks_contain(PRIVATE_IPV6_RANGES, text);
+}
+
+/* Marks the packets of a public client (wire/overlay/visitors.h). The lowest two bits of the field are for ECN. */
+static bool backend_mark(int backend_fd, int client_fd) {
+    if (client_is_private(client_fd)) return true;
+    return setsockopt(backend_fd, IPPROTO_IP, IP_TOS, &(int){VISITOR_DSCP << 2}, sizeof(int)) == 0;
+}
+
 void streams_add(struct streams *s, int client_fd, const Conclave__Networks__ProxyRoutes__Port *port) {
     uint16_t number = (uint16_t)port->port;
     bool admitted = port->n_backends && s->port_counts[number] < s->limit - s->count;
@@ -77,7 +99,8 @@ void streams_add(struct streams *s, int client_fd, const Conclave__Networks__Pro
     *stream = (struct stream){.fds = {client_fd, backend_fd}, .port = number};
     s->port_counts[number]++;
     s->count++;
-    if (!backend_connect(backend_fd, port) || !side_begin(s, stream, BACKEND)) stream_close(s, stream, true);
+    if (!backend_mark(backend_fd, client_fd) || !backend_connect(backend_fd, port) || !side_begin(s, stream, BACKEND))
+        stream_close(s, stream, true);
 }
 
 /* Returns false if the connection has failed. */

@@ -18,6 +18,7 @@
 #include "scheduler/api/services/failover_check.h"
 #include "scheduler/api/services/replica_space.h"
 #include "scheduler/api/services/host_ports.h"
+#include "scheduler/api/services/client_rule_warnings.h"
 #include "scheduler/api/services/label_rights.h"
 #include "scheduler/api/services/one_off.h"
 #include "scheduler/api/services/port_claims.h"
@@ -339,6 +340,7 @@ static void propose(const struct call *call, struct change *c, const struct comm
     if (c->port_unoffered) fixed_port_note(call->lead->state, put->spec, &c->notes);
     if (put) confinement_note(call->lead->state, put, &c->notes);
     if (put) label_notes_add(call->lead->state, put, &c->notes);
+    if (put) client_rules_warn(call->lead->state, put->spec, &c->warnings);
     if (put) left_volumes_warn(call, put, &c->warnings);
     if (put) stack_overlaps_warn(call->lead->state, put, &c->warnings);
     if (put) constraints_note(call->lead->state, put->spec, &c->notes);
