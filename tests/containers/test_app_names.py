@@ -118,3 +118,14 @@ def test_a_newer_app_cannot_take_a_name_until_the_older_one_is_gone(c):
     assert ports() == tasks_of(c, "pay/api")[0]["ports"]
     call(c.masters[0], "DELETE", "/v2/apps/pay/api?force=true")
     wait_until("the newer one", PATIENCE, lambda: ports() == tasks_of(c, "api-pay")[0]["ports"], 0.5)
+
+
+def test_an_older_service_cannot_take_a_name_by_claiming_the_apps_id(c):
+    def put(more: dict) -> None:
+        service = {"command": "exec sleep 900", "user": "root", "x-role": "other", "deploy": {"replicas": 0}}
+        call(c.masters[0], "PUT", "/conclave/v1/services/older", service | more)
+
+    put({})
+    up(c, {"id": "/bank/api", **SLEEPER})
+    put({"x-marathon": {"id": "/bank/api"}})
+    assert dig("api-bank.marathon.mesos") == [c.agents[0].host]

@@ -5,8 +5,8 @@
 
 #include "scheduler/state/services/services.h"
 
-/* Returns NULL if no app has the label. Of several it returns the oldest. So a name never leads to the copies of two
- * roles, and a new app cannot take the name of another, as with the names of services. */
+/* Returns NULL if no app has the label. Of several it returns the oldest whose service name matches its app ID, or else
+ * the oldest. So a name never leads to the copies of two roles, and no service can take the name of an existing app. */
 const struct service *state_app_by_label(const struct state *state, const char *label);
 
 /* Counts a version in (1) or out (-1). */
