@@ -436,9 +436,10 @@ def nothing_is_gone(probes: Probes, file) -> None:
     check(not missing, f"{len(missing)} lines of {file.name} are gone:\n" + "\n".join(sorted(missing)[:100]))
 
 
-def all_that_is_new_has_a_probe(probes: Probes, file) -> None:
-    """Runs the probes of which the last release has no line, so that they are known to work before the next one needs them."""
-    released = kept_lines(file)
+def all_that_is_new_has_a_probe(probes: Probes, files: list) -> None:
+    """Runs the probes of which no release has a line, so that they are known to work before the next one needs them. The last
+    release's file alone is not enough: from level 5 on, a backup compacts the log, so that file lacks the log's first entries."""
+    released = set().union(*map(kept_lines, files))
     new = [probe for begins, probe in probes.all.items() if not any(line.startswith(begins) for line in released)]
     lines = help_lines().union(*(probe() for probe in new))
     probes.found |= lines
@@ -464,7 +465,7 @@ def main() -> int:
         probes = probes_make(cluster)
         files = [HERE / "surface" / f"{release.commit}.txt" for release in releases.GUARDED]
         claims = [(f"nothing_of_{file.stem}_is_gone", lambda file=file: nothing_is_gone(probes, file)) for file in files]
-        status = run([*claims, ("all_that_is_new_has_a_probe", lambda: all_that_is_new_has_a_probe(probes, files[-1])),
+        status = run([*claims, ("all_that_is_new_has_a_probe", lambda: all_that_is_new_has_a_probe(probes, files)),
                       ("every_documented_metric_is_found", lambda: every_documented_metric_is_found(probes))])
     finally:
         finish(cluster, status)

@@ -77,7 +77,7 @@ def metrics_without_line(lines: set[str]) -> set[str]:
 
 
 def nothing_lacks_a_probe(released: set[str], lines: set[str]) -> None:
-    """`released` has the lines of the last release, and `lines` those that the probes have just found."""
+    """`released` has the lines of all releases, and `lines` those that the probes have just found."""
     gaps = commands_without_line(released, lines) | operations_without_line(lines | released)
     for role in TABLES:
         gaps |= routes_without_line(role, lines | released)
