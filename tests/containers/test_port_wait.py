@@ -66,11 +66,12 @@ def finish(process):
 def never_listening(bed, released):
     """These commands wait for the whole time, so they run beside the other tests."""
     db = {"expose": [8000]}
+    limited = "up", "--atomic", "--wait", "--wait-timeout", 28
     commands = [
         bed.spawn("up", "--atomic", *write(bed, "deaf", db)),
         bed.spawn("compose", *write(bed, "deafrun", db), "run", "web", "true"),
-        bed.spawn("compose", *write(bed, "older", db), "up", "--atomic", "--wait", "--wait-timeout", 28, program=released),
-        bed.spawn("compose", *write(bed, "limit", db), "up", "--atomic", "--wait", "--wait-timeout", 28),
+        bed.spawn("compose", *write(bed, "older", db), *limited, program=released),
+        bed.spawn("compose", *write(bed, "limit", db), *limited),
         bed.spawn("up", "--atomic", "--wait", "28s", *write_chain(bed, "chain")),
     ]
     yield commands

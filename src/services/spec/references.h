@@ -2,7 +2,7 @@
  * Finds evidence that a service uses another one. Pure.
  *
  * A service refers to another one if it declares a dependency or a link, or if the other's name is a word in its
- * environment or command, as in DB_URL=postgres://db/shop. References in images and mounted files cannot be seen, so
+ * environment or command, as in the URL postgres://db/shop. References in images and mounted files cannot be seen, so
  * only preferences may rely on this. */
 #ifndef CONCLAVE_SERVICES_SPEC_REFERENCES_H
 #define CONCLAVE_SERVICES_SPEC_REFERENCES_H
