@@ -122,6 +122,9 @@ def overtake_build(user: User) -> None:
         user.edit(web=user.new_value())
         user.run("compose up -d --build web")
     user.observe()
+    user.run(UP)
+    user.observe("deployed again")
+    converge(user)
 
 
 @action(weight=1.5)
@@ -159,6 +162,7 @@ def down_and_back(user: User) -> None:
 @action(weight=0.7)
 def undo_down(user: User) -> None:
     user.run(user.pick("down", "compose down"))
+    user.observe("removed")
     user.run("stack rollback --from-files")
     user.observe()
 

@@ -45,6 +45,7 @@ def overlap_build(user: User) -> None:
 def purge_and_roll_back(user: User) -> None:
     """A test script that starts from nothing, and therefore knows its revision numbers."""
     user.run("down --purge")
+    user.observe("removed")
     deploy_web(user)
     deploy_web(user)
     user.run("stack rollback --to 1")
@@ -58,6 +59,7 @@ def reload_nightly(user: User) -> None:
     load = f"compose exec -T warehouse /part fill /data/dump {DISK_MB * user.pick(25, 40, 55) // 100}"
     user.run(load)
     user.run("compose down -v --yes")
+    user.observe("removed")
     user.run(UP)
     user.run(load)
     user.run("compose exec -T warehouse /part write /data/dump empty")
