@@ -155,6 +155,7 @@ static void job_fields_set(struct state *state) {
     struct revision *revision = record_put(state, RECORD_REVISION, ++state->revision_last);
     job->stale = revision->data_restored = true;
     job->copied_bytes = 1;
+    bytes_set(&job->skipped_machines, (const uint8_t[16]){1}, 16);
 }
 
 static void backup_fields_set(struct state *state) {

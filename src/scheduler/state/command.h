@@ -165,6 +165,9 @@
  * skipping them. */
 #define LEVEL_FIELDS(X)                                                                                                \
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
+    X(log, deployment, 1300, 6)                                                                                        \
+    X(log, stack_rollback, 1300, 6)                                                                                    \
+    X(log, stack_rollback, 1301, 6)                                                                                    \
     X(log, command, 5, 5)                                                                                              \
     X(log, member_replace, 1130, 5)                                                                                    \
     X(log, config, 1150, 5)                                                                                            \

@@ -86,8 +86,9 @@ struct protection {
     X(21, force, FLAG)                                                                                                 \
     X(22, keep_secrets, FLAG)                                                                                          \
     X(23, with_data, FLAG)                                                                                             \
-    X(24, from, U64)     /* ordinal of the stack's latest revision when the job began */                               \
-    X(25, revision, U64) /* ordinal of the revision that the rollback created; 0: none yet */
+    X(24, from, U64)                /* ordinal of the stack's latest revision when the job began */                    \
+    X(25, revision, U64)            /* ordinal of the revision that the rollback created; 0: none yet */               \
+    X(1300, skipped_machines, BLOB) /* as in StackRollback */
 
 struct volume_job {
     VOLUME_JOB_RECORD(RECORD_FIELD_MEMBER)

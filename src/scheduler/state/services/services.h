@@ -96,7 +96,9 @@ struct service_before { /* a service as the last command that changed it found i
     X(931, gap_until, U64)                                                                                             \
     X(932, rewound_from, U64) /* due_after before the last JobRewind */                                                \
     X(940, held_by, U64) /* number of the volume job that keeps its copies stopped (points/volume_jobs.h), or 0 */     \
-    X(941, released_index, U64) /* of the entry that ended the last such hold */
+    X(941, released_index, U64) /* of the entry that ended the last such hold */                                       \
+    X(1300, commit, TEXT)       /* the last new git commit that was deployed without changing it */                    \
+    X(1301, commit_ticket, U64) /* of that deployment */
 
 struct service {
     SERVICE_RECORD(RECORD_FIELD_MEMBER)
