@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import shutil
+import subprocess
 
 import pytest
 from apart import needs_root
@@ -94,7 +95,6 @@ def test_a_rejected_build_does_not_move_the_tag(bed):
         ("single", "rollback web"),
         ("removed", "compose down"),
         ("updated", "update web --env A=1"),
-        ("same", "compose up -d"),
     ],
 )
 def test_a_slow_deployment_does_not_overwrite_a_later_command(bed, stack, command):
@@ -103,6 +103,62 @@ def test_a_slow_deployment_does_not_overwrite_a_later_command(bed, stack, comman
         bed.cli(*UP, cwd=here)
     with slow_build(bed, checkout(bed, stack, "3"), status=1):
         bed.cli(*command.split(), cwd=here)
+
+
+def commit(*checkouts: pathlib.Path, message: str) -> None:
+    """Gives the directories the same git commit."""
+    git = ["git", "-c", "user.name=ada", "-c", "user.email=ada@example.org"]
+    dates = dict.fromkeys(("GIT_AUTHOR_DATE", "GIT_COMMITTER_DATE"), "2020-01-01T00:00:00Z")
+    for here in checkouts:
+        subprocess.run([*git, "init", "-q"], cwd=here, check=True)
+        subprocess.run([*git, "commit", "-qm", message, "--allow-empty"], cwd=here, check=True, env=os.environ | dates)
+
+
+def test_an_unchanged_file_or_a_dependent_does_not_overtake_a_deployment(bed):
+    def services(command: str) -> dict:
+        worker = {"image": bed.image, "command": command, "depends_on": ["web"], **IDLE}
+        return {"web": {"build": ".", **IDLE}, "worker": worker}
+
+    cron, colleague = checkout(bed, "cron", "1", services("1")), checkout(bed, "cron", "2", services("2"))
+    commit(cron, colleague, message="first")
+    commit(colleague, message="change the worker")
+    bed.cli(*UP, cwd=cron)
+    image = wanted(bed, "cron-web")["image"]
+    with slow_build(bed, checkout(bed, "cron", "3", services("1")), 0, (*UP, "--build", "web")):
+        bed.cli(*UP, cwd=cron)
+        bed.cli(*UP, "worker", cwd=colleague)
+    assert wanted(bed, "cron-web")["image"] != image
+
+
+def test_a_build_that_changes_nothing_overtakes_a_deployment(bed):
+    here = checkout(bed, "rebuilt", "1")
+    bed.cli(*UP, cwd=here)
+    image = wanted(bed, "rebuilt-web")["image"]
+    with slow_build(bed, checkout(bed, "rebuilt", "2"), status=1):
+        assert "rebuilt-web: unchanged" in bed.text(*UP, "--build", cwd=here)
+    assert wanted(bed, "rebuilt-web")["image"] == image
+
+
+def test_a_new_commit_overtakes_the_deployments_of_other_commits_once(bed):
+    here, pipeline, other, last = (checkout(bed, "commits", release) for release in "1234")
+    commit(here, pipeline, other, last, message="first")
+    bed.cli(*UP, cwd=here)
+    commit(here, pipeline, message="second")
+    with slow_build(bed, pipeline, status=0):
+        bed.cli(*UP, cwd=here)
+    commit(here, message="third")
+    with slow_build(bed, other, status=1):
+        bed.cli(*UP, cwd=here)
+    with slow_build(bed, last, status=0):
+        bed.cli(*UP, cwd=here)
+
+
+def test_an_api_client_can_protect_an_unchanged_service(bed):
+    here = checkout(bed, "api", "1", unbuilt(bed, "1"))
+    bed.cli(*UP, cwd=here)
+    with slow_build(bed, checkout(bed, "api", "2"), status=1):
+        ticket = bed.api("POST", "deployments", status=200).json()["ticket"]
+        bed.api("PUT", f"services/api-web?ticket={ticket}&claim=1", wanted(bed, "api-web"), status=200)
 
 
 def test_scaling_and_one_off_commands_do_not_overtake_a_deployment(bed):

@@ -6,6 +6,7 @@
 #include "scheduler/state/command.h"
 #include "scheduler/state/requests/idempotency.h"
 #include "scheduler/state/secrets.h"
+#include "scheduler/state/services/commits.h"
 #include "scheduler/state/services/stacks.h"
 #include "wire/json.h"
 
@@ -93,6 +94,8 @@ struct made stack_random(struct draw *draw, const struct state *state) {
     const bool stages = state_config(state)->level >= STAGING_LEVEL, ordered = stages && d.atomic,
                keeps = stages && d.more;
     d.has_claim = d.claim = ordered;
+    d.has_protection = state_config(state)->level >= DEPLOYMENT_PROTECTION_LEVEL && kind % 2;
+    d.protection = kind == 3 ? DEPLOYMENT_PROTECTION(ALL) : DEPLOYMENT_PROTECTION(OTHER_COMMITS);
     if (kind == 1 && keeps) return random_staging(draw, state, name, d.ticket);
     if (kind == 15 && d.more)
         return MAKE(tag_pulled, .role = role, .stack = stack, .image = (char *)"app:1", .digest = digest + d.n_replaces,

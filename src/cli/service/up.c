@@ -122,6 +122,16 @@ static void stored_spec_keep(struct compose_service *service, const ServiceView 
     service->digest = NULL;
 }
 
+/* When `up` plans again, a service whose build it only meant to keep must not lose the one that was just deployed. */
+static void kept_build_follow(const struct up *u, size_t i, const ServiceView *now) {
+    struct compose_service *service = u->services[i];
+    const ServiceView *planned = u->changes[i].before;
+    if (!planned || !now || !service->build || (image_is_built(service) && !u->images.no_build)) return;
+    char *kept = service_wanted(planned).spec->image, *deployed = service_wanted(now).spec->image;
+    if (image_is_pushed(kept) && image_is_pushed(deployed) && !strcmp(service->spec->image, kept))
+        service->spec->image = deployed;
+}
+
 /* Has the masters check one service, and says what will happen to it. */
 static int service_plan(struct up *u, size_t i) {
     struct service_client *c = u->client;
@@ -140,6 +150,7 @@ static int service_plan(struct up *u, size_t i) {
                                       ? "service names are cluster-wide, so rename your service or pass --take-over"
                                       : "service names outside stacks are global, so rename the service, deploy a "
                                         "stack with -p NAME, or pass --take-over");
+    if (rc == 0) kept_build_follow(u, i, before);
     if (rc == 0 && before && u->no_recreate)
         stored_spec_keep(service, before);
     else if (rc == 0 && p->is_stack && values_plan(c, &u->values, &p->stack, service, before))
@@ -501,7 +512,8 @@ static int skipped_claim(struct up *u, size_t i) {
     int rc = c->ticket ? service_look(c, u->services[i]->name, &c->arena, &now) : 0;
     if (rc || !now) return rc;
     const struct service_change put = {CHANGE_PUT, now, u->services[i], .checked = true, .no_start = true};
-    const struct api_args claim = {.ticket = c->ticket, .claim = deployment->claim};
+    struct api_args claim = {.ticket = c->ticket, .claim = deployment->claim};
+    if (!u->names.count || is_named(u, u->services[i])) claim.commit = deployment->commit;
     c->deployment = &claim;
     rc = service_send(c, &put, &u->versions[i]);
     c->deployment = deployment;

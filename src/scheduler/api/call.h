@@ -30,6 +30,7 @@ struct api_modules {
     struct large_calls *large_calls;
     struct relays *relays;
     struct series *series;
+    struct shown_revisions *shown_revisions;
     struct subscribers *subscribers;
     struct surveys *surveys;
     struct write_gate *write_gate;
@@ -72,6 +73,9 @@ const void *call_body_or_reply(const struct call *call);
 
 /* Replies with an error that has a specific enum err_cause. */
 void call_reply_cause(const struct call *call, int status, int cause, const char *text);
+
+/* Whether the request comes from the conclave command of any release. Never base a permission on this. */
+bool call_is_from_cli(const struct call *call);
 
 /* Returns the one agent with that id or host name. NULL: the call is answered. */
 const struct agent *call_machine(const struct call *call, const char *text);

@@ -18,20 +18,21 @@
 #include "wire/pushed_image.h"
 #include "wire/volume_stream.h"
 
-#define FORWARDED        "Conclave-Forwarded"
-#define PATIENCE_MS      10000
-#define READ_MS          1500     /* is short, because this master can answer instead */
-#define TARGET_MS        3000     /* to connect, including TLS; the CLI allows the same for a direct connection */
-#define DEPOSED_MS       500      /* in which a former leader that is alive has answered */
-#define LONG_MS          120000   /* for a change of the members, and for any request that names its master */
-#define EXEC_MS          86400000 /* for a command in a task to end, or to take its input */
-#define RELAYS_MAX       64u      /* of each kind */
-#define VOLUMES_MAX      4u
-#define FILES_FAST_MAX   8u /* With more reads under way, a further one has a limited rate. */
-#define FILE_BYTES_PER_S (4u << 20)
-#define FIELDS_MAX       12
-#define CHANGE_MAX       (256u << 10) /* bytes of a request, and of a whole answer */
-#define ANSWER_MAX       (2u << 20)
+#define FORWARDED         "Conclave-Forwarded"
+#define FORWARDED_FOR_CLI "cli" /* its value if call_is_from_cli; earlier releases ignore the value */
+#define PATIENCE_MS       10000
+#define READ_MS           1500     /* is short, because this master can answer instead */
+#define TARGET_MS         3000     /* to connect, including TLS; the CLI allows the same for a direct connection */
+#define DEPOSED_MS        500      /* in which a former leader that is alive has answered */
+#define LONG_MS           120000   /* for a change of the members, and for any request that names its master */
+#define EXEC_MS           86400000 /* for a command in a task to end, or to take its input */
+#define RELAYS_MAX        64u      /* of each kind */
+#define VOLUMES_MAX       4u
+#define FILES_FAST_MAX    8u /* With more reads under way, a further one has a limited rate. */
+#define FILE_BYTES_PER_S  (4u << 20)
+#define FIELDS_MAX        12
+#define CHANGE_MAX        (256u << 10) /* bytes of a request, and of a whole answer */
+#define ANSWER_MAX        (2u << 20)
 
 enum relay_kind {
     RELAY_READS,
@@ -215,6 +216,14 @@ bool relay_brought(const struct http_request *request) {
     return http_request_header(request, FORWARDED) != NULL;
 }
 
+/* The CLI of every release sends the default headers of libcurl, which include no User-Agent. */
+bool call_is_from_cli(const struct call *call) {
+    const char *forwarded = http_request_header(call->request, FORWARDED);
+    if (forwarded) return !strcmp(forwarded, FORWARDED_FOR_CLI);
+    const char *accept = http_request_header(call->request, "Accept");
+    return accept && !strcmp(accept, "*/*") && !http_request_header(call->request, "User-Agent");
+}
+
 static bool has_flag(const struct call *call, enum route_flags flag) {
     return call->operation && (call->operation->flags & flag);
 }
@@ -229,6 +238,7 @@ void relay_change(const struct call *call, const char *leader) {
                                 .failed = change_failed,
                                 .typed = marathon};
     struct http_field fields[FIELDS_MAX] = {to_leader[0], to_leader[1]};
+    if (call_is_from_cli(call)) fields[0].value = FORWARDED_FOR_CLI;
     const struct http_client_request request = {.address = leader,
                                                 .method = r->method,
                                                 .target = r->target,

@@ -90,14 +90,14 @@ int deployment_query_attach(const struct call *call, struct arena *arena, Concla
     int rc = deployment_query_read(call, arena, &whole, err);
     if (rc == 0) start_options_attach(call, puts, count);
     if (rc || !whole) return rc;
-    Conclave__Log__Deployment *brief = ARENA_MESSAGE(arena, Conclave__Log__Deployment, CONCLAVE__LOG__DEPLOYMENT__INIT);
-    if (!brief) return err_set(err, ERR_LIMIT, "The request is too large");
-    brief->ticket = whole->ticket;
+    Conclave__Log__Deployment brief = CONCLAVE__LOG__DEPLOYMENT__INIT;
+    brief.ticket = whole->ticket;
     for (size_t i = 0; i < count; i++) {
         const char *stack = puts[i]->spec->stack;
         if (whole->atomic && !(stack && puts[i]->source && !strcmp(stack, puts[i]->source)))
             return err_set(err, ERR_INVALID, "atomic: every service must belong to the stack that source= names");
-        puts[i]->deployment = i ? brief : whole;
+        puts[i]->deployment = i ? arena_message(arena, sizeof brief, &brief) : whole;
+        if (!puts[i]->deployment) return err_set(err, ERR_LIMIT, "The request is too large");
     }
     return 0;
 }

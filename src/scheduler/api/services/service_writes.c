@@ -27,6 +27,7 @@
 #include "scheduler/api/services/route_claims.h"
 #include "scheduler/api/services/stack_overlaps.h"
 #include "scheduler/api/services/storage_rights.h"
+#include "scheduler/api/services/unchanged_puts.h"
 #include "scheduler/api/services/volume_quota.h"
 #include "scheduler/api/volumes/left_volumes.h"
 #include "scheduler/api/volumes/lost_volumes.h"
@@ -326,7 +327,9 @@ static void propose(const struct call *call, struct change *c, const struct comm
     root_right_note(call, c->name, command->message);
     if (put) put_secrets_settle(call->lead->state, put, c->dry_run);
     if (put) puts_ports_settle(call->lead->state, &put, 1);
+    if (put) stored_defaults_keep(call, call->arena, put);
     if (put) names_settle(call->lead->state, put, &c->notes);
+    if (put) protections_settle(call, &put, 1);
     if (put && !c->dry_run && puts_order_check(call->lead->state, &put, 1, &err)) { /* a file may reverse an order */
         call_reply_text(call, 409, err.text);
         return;
@@ -623,8 +626,11 @@ static void bodies_propose(struct aside *aside) {
     for (size_t i = 0; i < count && rc == 0 && args->has_shown_notes; i++) /* one service stores them for all */
         puts[i]->shown_notes = (char *)(i ? "" : args->shown_notes);
     if (rc == 0) puts_ports_settle(call->lead->state, puts, count);
-    for (size_t i = 0; i < count && rc == 0; i++)
+    for (size_t i = 0; i < count && rc == 0; i++) {
+        stored_defaults_keep(call, &aside->arena, puts[i]);
         names_settle(call->lead->state, puts[i], NULL);
+    }
+    if (rc == 0) protections_settle(call, puts, count);
     if (rc == 0) rc = puts_order_check(call->lead->state, puts, count, &b->err);
     if (rc == 0 && args->dry_run) rc = roles_keep(b);
     if (rc) {

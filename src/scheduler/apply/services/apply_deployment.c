@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "scheduler/apply/services/apply_stacks.h"
+#include "scheduler/state/services/commits.h"
 
 #define NOT_ISSUED "This cluster has not issued the deployment ticket: run the deployment again"
 
@@ -55,6 +56,13 @@ static bool was_removed_later(const struct state *state, const struct stack_reco
     return false;
 }
 
+/* Returns the ticket that protects the service from this deployment. */
+static uint64_t ticket_against(const struct service *service, const Conclave__Log__Deployment *d) {
+    bool applies =
+        service->commit_ticket > service->ticket && !(d->commit && commits_equal(d->commit, service->commit));
+    return applies ? service->commit_ticket : service->ticket;
+}
+
 /* Whether a put of the same specification would replace the image. Resolving the tag again is harmless unless it
  * would undo a rollback. */
 static bool changes_build(const struct state *state, const Conclave__Log__ServicePut *c, const struct service *known,
@@ -74,14 +82,14 @@ enum outcome_code deployment_put_check(struct apply *a, const Conclave__Log__Ser
     if (ticket_check(a, d, stack) != OUTCOME_OK) return OUTCOME_REFUSED;
     for (size_t i = 0; i < d->n_replaces; i++) {
         const struct service *replaced = state_service_by_name(a->state, d->replaces[i]);
-        if (replaced && replaced->ticket > d->ticket) return overtaken(a, "replaced");
+        if (replaced && ticket_against(replaced, d) > d->ticket) return overtaken(a, "replaced");
     }
     if ((!known || known->replaced) && was_removed_later(a->state, stack, c->name, d->ticket))
         return overtaken(a, "removed");
     bool after_rollback = stack && stack->ticket > d->ticket && !c->spec->one_off;
     if (!known && retired_ticket(a->state, c->name) > d->ticket) return overtaken(a, "removed");
     if (!known && after_rollback) return overtaken(a, "rolled back the stack of");
-    if (!known || known->ticket <= d->ticket) return OUTCOME_OK;
+    if (!known || ticket_against(known, d) <= d->ticket) return OUTCOME_OK;
     if (changes_build(a->state, c, known, after_rollback)) return overtaken(a, "changed");
     bool scales = c->has_count && !known->job && !c->spec->global && c->count != known->count;
     return scales || !spec_equal(spec, state_version(a->state, known->version)->spec) ? overtaken(a, "changed")
@@ -104,7 +112,7 @@ enum outcome_code deployment_remove_check(struct apply *a, const Conclave__Log__
     if (ticket_check(a, c->deployment, name ? state_stack(a->state, service_role(a->state, known), name) : NULL) !=
         OUTCOME_OK)
         return OUTCOME_REFUSED;
-    return known->ticket > c->deployment->ticket ? overtaken(a, "changed") : OUTCOME_OK;
+    return ticket_against(known, c->deployment) > c->deployment->ticket ? overtaken(a, "changed") : OUTCOME_OK;
 }
 
 uint64_t rollback_ticket(struct state *state, uint64_t given) {
@@ -118,12 +126,29 @@ bool service_claim(struct state *state, const struct service *service, uint64_t 
     return true;
 }
 
+/* Only the first deployment of a commit counts, so a periodic `up` from one checkout overtakes at most once. */
+static bool commit_claim(struct state *state, const struct service *known, const Conclave__Log__Deployment *d) {
+    if (!known || !d->commit || d->ticket <= known->commit_ticket || commits_equal(d->commit, known->commit))
+        return false;
+    struct service *service = service_change(state, known->number);
+    text_set(&service->commit, d->commit);
+    service->commit_ticket = d->ticket;
+    return true;
+}
+
 static bool puts_follow(struct apply *a, Conclave__Log__ServicePut *const *puts, size_t count) {
     const Conclave__Log__Deployment *d = count ? puts[0]->deployment : NULL;
     if (!d) return false;
     bool changed = staging_commit(a, puts, count, d->ticket);
-    for (size_t i = 0; d->claim && i < count; i++)
-        changed |= service_claim(a->state, state_service_by_name(a->state, puts[i]->name), d->ticket);
+    for (size_t i = 0; i < count; i++) {
+        const Conclave__Log__Deployment *own = puts[i]->deployment;
+        const struct service *service = state_service_by_name(a->state, puts[i]->name);
+        bool has_protection = own && own->has_protection;
+        if (d->claim || (has_protection && own->protection == DEPLOYMENT_PROTECTION(ALL)))
+            changed |= service_claim(a->state, service, d->ticket);
+        else if (has_protection)
+            changed |= commit_claim(a->state, service, own);
+    }
     return changed;
 }
 
