@@ -5,6 +5,7 @@ conclave_pytest(test_deployment_order ../containers/test_deployment_order.py 600
 conclave_pytest(test_data_undo ../containers/test_data_undo.py 600)
 conclave_pytest(test_backup_commands ../containers/test_backup_commands.py 600)
 conclave_pytest(test_mount_restore ../containers/test_mount_restore.py 300)
+conclave_pytest(test_rollback_machines ../containers/test_rollback_machines.py 600)
 conclave_pytest(test_rollback_secrets ../containers/test_rollback_secrets.py 600)
 conclave_pytest(test_move_after_rollback ../containers/test_move_after_rollback.py 600)
 conclave_pytest(test_failover_alarm ../containers/test_failover_alarm.py 900)

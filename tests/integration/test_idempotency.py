@@ -87,7 +87,12 @@ def test_a_stale_revision_does_not_match_a_recreated_service(site):
 def test_a_stale_revision_does_not_match_a_recreated_stack(site):
     site.bash("conclave up -d -p shop; conclave down -p shop --purge; conclave up -d -p shop")
     stale = {"if_revision": 1, "to": 1, "dry_run": True}
-    assert send(site.leading().host, "POST stacks/shop/rollback", stale)[0] == 412
+    host = site.leading().host
+    assert send(host, "POST stacks/shop/rollback", stale)[0] == 412
+    revision = send(host, "GET stacks/shop/history")[1]["revisions"][0]
+    assert revision["revision"] == 1 and send(host, "POST stacks/shop/rollback", stale)[0] == 200
+    assert send(host, "POST stacks/shop/rollback", stale | {"if_id": revision["id"]})[0] == 200
+    assert send(host, "POST stacks/shop/rollback", stale | {"if_id": revision["id"] - 1})[0] == 412
 
 
 def test_below_level_5_keys_are_ignored_and_the_cli_does_not_resend(tmp_path):

@@ -124,10 +124,14 @@ static struct made random_protection(struct draw *draw) {
 
 static struct made random_rollback(struct draw *draw, const struct state *state, const struct stack_record *stack) {
     bool with_data = below(draw, 2), force = below(draw, 2);
+    const uint64_t choice = state_config(state)->level >= SKIPPED_DATA_LEVEL ? state_applied_index(state) : 0;
+    const struct agent *skipped = choice % 3 == 1 ? state_agent_next(state, 0) : NULL;
     return MAKE(stack_rollback, SHOP, .to = stack->revisions[below(draw, stack->revision_count)]->ordinal,
                 .latest = stack_latest(stack)->number, .has_job = true, .job = id_next(state), .has_with_data = true,
                 .with_data = with_data, .has_force = true, .force = force, .has_keep_secrets = true,
-                .keep_secrets = force);
+                .keep_secrets = force, .has_prepare_data = choice % 2, .prepare_data = true,
+                .has_skipped_machines = skipped != NULL,
+                .skipped_machines = {16, skipped ? (uint8_t *)(uintptr_t)skipped->uuid : NULL});
 }
 
 static struct made volume_command(struct draw *draw, const struct state *state, const struct volume *v) {

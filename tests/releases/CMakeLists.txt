@@ -53,6 +53,7 @@ endforeach()
 conclave_pytest(releases_stored_faults stored_faults.py 600)
 conclave_pytest(releases_meanings meanings.py 600)
 conclave_pytest(releases_upgraded_stacks upgraded_stacks.py 600)
+conclave_pytest(releases_mixed_clients mixed_clients.py 600)
 
 # These need feature level 3.
 list(SUBLIST commits 2 -1 recent_commits)

@@ -674,6 +674,34 @@ static void a_rollback_with_data_takes_the_trash_of_its_target(void **unused) {
     assert_string_equal(release_of("web"), "1");
 }
 
+static void the_trash_of_a_deleted_history_does_not_belong_to_a_new_revision(void **unused) {
+    (void)unused;
+    deploy(LOCAL, "1");
+    down(false);
+    obey(home());
+    APPLY(stack_purge, .stack = (char *)"shop", .role = role);
+    deploy(LOCAL, "1");
+    const uint64_t live = data()->number;
+    for (const struct service *s = NULL; (s = state_service_next(state(), s ? s->number : 0));)
+        APPLY(service_remove, .name = s->name);
+    lead(5000);
+    assert_true(stack_latest(shop())->ordinal == 1 && state_point_next(state(), 0)->revision == 1);
+    assert_null(roll_back(true));
+    assert_int_equal(data()->number, live);
+}
+
+static void a_rollback_does_not_wait_for_a_skipped_machine(void **unused) {
+    (void)unused;
+    deploy(LOCAL, "1");
+    down(false);
+    const uint64_t id = ++job_last;
+    APPLY(stack_rollback, .stack = shop()->name, .role = role, .to = 1, .latest = stack_latest(shop())->number,
+          .has_job = true, .job = id, .has_skipped_machines = true,
+          .skipped_machines = {16, (uint8_t *)(uintptr_t)home()->uuid});
+    assert_null(state_volume_job_by_id(state(), id));
+    assert_non_null(strstr(stack_latest(shop())->notes, "gets an empty volume"));
+}
+
 static uint32_t below(void *ctx, uint32_t n) {
     return (uint32_t)rng_below(ctx, n);
 }
@@ -740,6 +768,8 @@ int main(void) {
         TEST(a_removed_stack_never_starts_without_its_trashed_data),
         TEST(only_a_rollback_with_data_replaces_a_fresh_volume_with_the_trash),
         TEST(a_rollback_with_data_takes_the_trash_of_its_target),
+        TEST(the_trash_of_a_deleted_history_does_not_belong_to_a_new_revision),
+        TEST(a_rollback_does_not_wait_for_a_skipped_machine),
         cmocka_unit_test(random_histories_keep_the_invariants_across_snapshots),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,7 +10,7 @@ import { Form, open } from './dialog.js';
 /**
  * The messages of stacks.proto. A Plan is the Changed message of a dry run.
  * @typedef {{name: string, version: number, count: number, image?: string}} Member
- * @typedef {{revision: number, action: string, status: string, created_wall_ms: number, user?: string,
+ * @typedef {{revision: number, id?: number, action: string, status: string, created_wall_ms: number, user?: string,
  *   message?: string, commit?: string, repository?: string, atomic?: boolean, restored?: number, failure?: string,
  *   notes: string[], services: Member[]}} Revision
  * @typedef {{stack: string, role: string, revisions: Revision[], services: {name: string, revision?: number}[],
@@ -58,8 +58,9 @@ export const secretChoice = ({ keep }) => (keep ? { keep_secrets: true } : {});
  */
 function RollbackForm({ history: { stack, role, revisions }, to }) {
   const [force, setForce] = useState(false);
+  const unchanged = { if_revision: revisions[0].revision, if_id: revisions[0].id };
   const send = (/** @type {object} */ options) =>
-    change('POST', `${stackPath(stack)}/rollback`, { to, if_revision: revisions[0].revision, ...options }, { role });
+    change('POST', `${stackPath(stack)}/rollback`, { to, ...unchanged, ...options }, { role });
   /** @type {{data?: Plan}} */
   const plain = useOnce(() => send({ dry_run: true }));
   /** @type {{data?: Plan}} */

@@ -30,7 +30,7 @@ struct rollback {
     struct rollback_secrets secrets;
     uint64_t to;
     const VolumeJob *restore; /* that has finished, or NULL */
-    bool force, plan_only, from_files, with_data;
+    bool force, plan_only, from_files, with_data, skip_unreachable_data;
     bool is_automatic; /* it undoes the caller's own change, so the plan needs no review */
 };
 
@@ -41,6 +41,8 @@ static int rollback_send(const struct rollback *r, const Plan *plan, Plan **ret,
     body.has_to = body.to != 0;
     body.has_force = body.force = r->force;
     body.has_with_data = body.with_data = r->with_data;
+    body.has_skip_unreachable_data = body.skip_unreachable_data = r->skip_unreachable_data;
+    body.has_prepare_data = body.prepare_data = plan && plan->can_prepare_data && !r->waiting.detach;
     body.has_keep_secrets = body.keep_secrets = r->secrets.keep;
     body.has_ticket = r->client.ticket != 0;
     body.ticket = r->client.ticket;
@@ -113,6 +115,8 @@ static void plan_print(const struct service_client *c, const Plan *plan) {
         stack_report("note: %s", plan->notes[i]);
     for (size_t i = 0; i < plan->n_warnings; i++)
         service_warn("%s", plan->warnings[i]);
+    for (size_t i = 0; i < plan->n_skipped_volumes && !plan->n_obstacles; i++)
+        service_warn("the rollback proceeds without the data of volume %s", plan->skipped_volumes[i]);
     for (size_t i = 0; i < plan->n_obstacles; i++)
         stack_report("%s", plan->obstacles[i]->text);
 }
@@ -278,6 +282,8 @@ int stack_rollback_main(int argc, char **argv) {
         {"force", FLAG_BOOL, &r.force, 0, 0, false, "",
          "downgrade an image even if a newer one has written to its volume; skip data that cannot be restored"},
         {"with-data", FLAG_BOOL, &r.with_data, .help = "also restore the snapshots from before the undone deployment"},
+        {"skip-unreachable-data", FLAG_BOOL, &r.skip_unreachable_data,
+         .help = "proceed without the data that is on unreachable machines"},
         ROLLBACK_SECRETS_FLAGS(r.secrets),
         {"from-files", FLAG_BOOL, &r.from_files, 0, 0, false, "",
          "upload missing secrets and configs from the files that the Compose file names"},

@@ -26,6 +26,7 @@
 #include "scheduler/api/relay.h"
 #include "scheduler/api/routes.h"
 #include "scheduler/api/series.h"
+#include "scheduler/api/services/shown_revisions.h"
 #include "scheduler/api/subscribers.h"
 #include "scheduler/api/webui.h"
 #include "scheduler/api/write_gate.h"
@@ -407,9 +408,10 @@ static bool modules_open(struct api *api) {
                               .large_calls = large_calls_new(loop),
                               .relays = relays_new(),
                               .series = series_new(api->parts),
+                              .shown_revisions = shown_revisions_new(),
                               .surveys = surveys_new()};
     return m->app_streams && m->diffs && m->file_reads && m->large_calls && m->relays && m->series && m->surveys &&
-           answers_new(loop, &m->answers) == 0;
+           m->shown_revisions && answers_new(loop, &m->answers) == 0;
 }
 
 void api_free(struct api *api) {
@@ -420,6 +422,7 @@ void api_free(struct api *api) {
     large_calls_free(m->large_calls);
     relays_free(m->relays);
     if (m->series) series_free(m->series);
+    shown_revisions_free(m->shown_revisions);
     surveys_free(m->surveys);
     write_gate_free(m->write_gate);
     free(api);

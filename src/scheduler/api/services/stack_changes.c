@@ -17,6 +17,8 @@
 #include "scheduler/api/services/put_links.h"
 #include "scheduler/api/services/route_claims.h"
 #include "scheduler/api/services/service_writes.h"
+#include "scheduler/api/services/shown_revisions.h"
+#include "scheduler/api/services/skipped_data.h"
 #include "scheduler/api/services/stack_calls.h"
 #include "scheduler/api/services/storage_rights.h"
 #include "scheduler/api/services/volume_quota.h"
@@ -124,6 +126,12 @@ static void warnings_write(struct json_writer *w, const struct state *state, con
 /* `job` is 0 for a dry run. */
 static void data_write(struct json_writer *w, const struct data_plan *data, uint64_t job) {
     char id[POINT_ID_TEXT];
+    if (data->skipped_count) {
+        member_array(w, "skipped_volumes");
+        for (uint32_t i = 0; i < data->skipped_count; i++)
+            json_string(w, data->skipped[i].name);
+        json_end_array(w);
+    }
     if (!data->count && !data->waits) return;
     if (job) member_string(w, "job", point_id_text(job, id));
     member_array(w, "volumes");
@@ -152,6 +160,7 @@ static Conclave__Log__StackRollback command_of(const struct state *state, const 
     command.ticket = body->ticket;
     command.has_keep_secrets = command.keep_secrets = body->keep_secrets;
     command.has_with_data = command.with_data = body->with_data;
+    command.has_prepare_data = command.prepare_data = body->prepare_data;
     command.has_job = state_keeps_points(state);
     command.job = command.has_job ? volume_job_id_new() : 0;
     return command;
@@ -161,7 +170,7 @@ static void rollback_plan(const struct call *call, const struct revision *target
                           const Conclave__Stacks__Rollback *body) {
     const struct stack_record *stack = revision_stack(call->lead->state, target);
     Conclave__Log__StackRollback command = command_of(call->lead->state, target, body);
-    struct restore_plan *plan = restore_plan_of_command(call->lead->state, target, &command, NULL);
+    struct restore_plan *plan = plan_with_skipped_data(call, target, body->skip_unreachable_data, &command);
     struct err err;
     if (plan_check(call, plan, &err)) {
         call_reply_text(call, err_http_status(err.code), err.text);
@@ -173,6 +182,9 @@ static void rollback_plan(const struct call *call, const struct revision *target
         warnings_write(&draft.w, call->lead->state, plan);
         data_write(&draft.w, &plan->data, body->dry_run ? 0 : command.job);
         if (body->dry_run) {
+            if (plan->data.count && state_config(call->lead->state)->level >= SKIPPED_DATA_LEVEL)
+                member_bool(&draft.w, "can_prepare_data", true);
+            latest_revision_show(call, stack, SHOWN_IN_PLAN);
             stack_changed_reply(call, (ProtobufCBinaryData){draft.text.len, draft.text.data}, plan->changes,
                                 stack_latest(stack)->ordinal);
             buf_done(&draft.text);
@@ -183,18 +195,32 @@ static void rollback_plan(const struct call *call, const struct revision *target
     restore_plan_free(plan);
 }
 
+/* Returns why the request's condition fails, or NULL. */
+static const char *condition_fault(const struct call *call, const struct stack_record *stack,
+                                   const Conclave__Stacks__Rollback *body) {
+    const struct revision *latest = stack_latest(stack);
+    if ((body->has_if_revision && body->if_revision != latest->ordinal) ||
+        (body->has_if_id && body->if_id != latest->number))
+        return "The stack was modified by another request: see conclave stack history, and try again";
+    /* With a ticket, apply rejects a rollback that began before the stack was recreated. */
+    if (!body->has_if_revision || body->has_if_id || body->ticket || !latest_revision_is_ambiguous(call, stack))
+        return NULL;
+    return "The stack was recreated, so the request may refer to its deleted history: see conclave stack history and "
+           "try again, or set if_id";
+}
+
 void stack_rollback_serve(const struct call *call, const struct stack_record *stack) {
     const Conclave__Stacks__Rollback *body = call_body_or_reply(call);
     if (!body) return;
     const struct revision *target =
         body->with_data ? stack_data_rollback_default(stack) : stack_rollback_target(call->lead->state, stack);
+    const char *fault = condition_fault(call, stack, body);
     if (body->has_to) target = stack_revision(stack, body->to);
     if (body->with_data && !state_keeps_points(call->lead->state))
         call_reply_cause(call, 409, ERR_CAUSE_LEVEL_TOO_LOW,
                          "A rollback with data requires feature level 5: see conclave upgrade check");
-    else if (body->has_if_revision && body->if_revision != stack_latest(stack)->ordinal)
-        call_reply_text(call, 412,
-                        "The stack was modified by another request: see conclave stack history, and try again");
+    else if (fault)
+        call_reply_text(call, 412, fault);
     else if (!target && body->has_to)
         call_reply_format(call, 404, "Stack %s has no revision %" PRIu64 ": see conclave stack history", stack->name,
                           body->to);

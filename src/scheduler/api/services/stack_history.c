@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/api/services/shown_revisions.h"
 #include "scheduler/api/services/stack_calls.h"
 #include "scheduler/state/services/order.h"
 #include "scheduler/state/services/setup_steps.h"
@@ -29,6 +30,7 @@ void stack_notes_write(struct json_writer *w, const char *notes) {
 static void revision_write(struct json_writer *w, const struct state *state, const struct revision *r) {
     json_begin_object(w);
     member_u64(w, "revision", r->ordinal);
+    member_u64(w, "id", r->number);
     member_string(w, "action", revision_action_name(r));
     member_string(w, "status", revision_status_name(r));
     member_u64(w, "created_wall_ms", r->created_wall_ms);
@@ -120,6 +122,7 @@ void stack_history_serve(const struct call *call, const struct stack_record *sta
         running_write(&w, state, stack, s);
     json_end_array(&w);
     json_end_object(&w);
+    latest_revision_show(call, stack, SHOWN_IN_HISTORY);
     call_reply_json(call, &body);
     buf_done(&body);
 }

@@ -50,10 +50,10 @@ static void items_advance(struct apply *a, const struct volume_job *job) {
  * can therefore leave the old data with the new release. */
 static void restore_advance(struct apply *a, struct volume_job *job) {
     const enum volume_job_phase next = job->phase + 1;
-    bool commits = next == VOLUME_JOB_INSTALLING;
+    bool commits = next == VOLUME_JOB_INSTALLING, switches = job->with_data || (job->to && !job->revision);
     if (next == VOLUME_JOB_DONE) {
         restore_end(a, job, NULL);
-    } else if (job->with_data && rollback_continue(a, job, commits) != OUTCOME_OK) {
+    } else if (switches && rollback_continue(a, job, commits) != OUTCOME_OK) {
         restore_end(a, job, a->outcome->reason);
         *a->outcome->reason = '\0';
     } else {

@@ -60,6 +60,7 @@ struct volume_job *rollback_job_begin(struct apply *a, const struct stack_record
     job->force = c->force;
     job->keep_secrets = c->keep_secrets;
     job->with_data = c->with_data;
+    if (plan->waits) bytes_set(&job->skipped_machines, c->skipped_machines.data, c->skipped_machines.len);
     job->from = stack_latest(stack)->ordinal;
     if (!plan->waits) restore_items_add(a, job, plan);
     return job;
@@ -192,7 +193,7 @@ static void revision_follow(struct apply *a, const struct volume_job *job, const
     const struct stack_record *stack = job->revision ? state_stack(a->state, job->role, job->stack) : NULL;
     const struct revision *own = stack ? stack_revision(stack, job->revision) : NULL;
     char failure[REVISION_FAILURE_MAX + 1];
-    if (!own) return;
+    if (!own || own->restored != job->to) return; /* The number may belong to a new history. */
     if (job->with_data) {
         struct revision *revision = revision_change(a->state, own);
         revision->data_restored = !error;

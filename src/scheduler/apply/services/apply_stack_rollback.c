@@ -158,14 +158,18 @@ static void job_plan_apply(struct apply *a, struct volume_job *job, const struct
     (void)stack_claim(a->state, stack, plan, job->ticket);
 }
 
-/* A rollback that only takes volumes from the trash creates its revision at once, as released clients expect. */
+/* A rollback that only takes volumes from the trash creates its revision at once, as released clients expect, unless
+ * it has prepare_data. A job that waits for the trash needs the restored services to find its volumes. */
 static enum outcome_code job_start(struct apply *a, const struct revision *target, const struct restore_plan *plan,
                                    const Conclave__Log__StackRollback *c) {
     if (!c->job || state_volume_job_by_id(a->state, c->job))
         return apply_refuse(a, "The rollback restores data, so it needs a new job ID");
     struct volume_job *job =
         rollback_job_begin(a, revision_stack(a->state, target), c, &plan->data, rollback_ticket(a->state, c->ticket));
-    if (!c->with_data) job_plan_apply(a, job, target, plan);
+    if (c->with_data) return OUTCOME_OK;
+    if (!c->prepare_data || plan->data.waits) job_plan_apply(a, job, target, plan);
+    for (size_t i = 0; !job->revision && i < plan->count; i++)
+        (void)service_claim(a->state, state_service_by_name(a->state, plan->items[i].name), job->ticket);
     return OUTCOME_OK;
 }
 
@@ -193,6 +197,8 @@ enum outcome_code apply_stack_rollback(struct apply *a, const Conclave__Log__Sta
     enum outcome_code code = OUTCOME_OK;
     const struct revision *target = target_find(a, c, &code);
     if (!target) return code;
+    if (c->skipped_machines.len % 16 || c->skipped_machines.len / 16 > VOLUME_JOB_ITEMS_MAX)
+        return apply_refuse(a, "The list of skipped machines is malformed");
     const struct stack_record *stack = revision_stack(a->state, target);
     struct restore_plan *plan = restore_plan_of_command(a->state, target, c, NULL);
     code = plan_check(a, target, plan, c->ticket);
@@ -214,7 +220,7 @@ enum outcome_code rollback_continue(struct apply *a, struct volume_job *job, boo
                                             .latest = job->latest,
                                             .force = job->force,
                                             .keep_secrets = job->keep_secrets,
-                                            .with_data = true};
+                                            .with_data = job->with_data};
     enum outcome_code code = OUTCOME_OK;
     const struct revision *target = target_find(a, &c, &code);
     if (!target) return code;

@@ -22,11 +22,25 @@ struct data_item {
     bool replaces_lost;       /* the new volume takes the place of a lost one in the limits of its role */
 };
 
+struct skipped_data { /* what a rollback does not restore, because of the machine that stores it */
+    const char *name, *machine;
+    const uint8_t *home;
+    const struct point *point; /* NULL: the volume has not reached the trash yet */
+};
+
+struct machine_filter {                                   /* selects agents by their UUID */
+    bool (*has)(const void *ctx, const uint8_t home[16]); /* NULL: it selects none */
+    const void *ctx;
+};
+
 struct data_plan { /* borrows from the state and the command */
     struct data_item items[VOLUME_JOB_ITEMS_MAX];
     uint32_t count;
     bool waits; /* a rollback needs volumes that are still on their way to the trash, and are not among the items */
     struct data_obstacle obstacle;
+    struct machine_filter skips; /* the caller sets it before a rollback is planned */
+    struct skipped_data skipped[VOLUME_JOB_ITEMS_MAX];
+    uint32_t skipped_count;
 };
 
 /* Whether the volume is current and has data. A snapshot of a whole stack skips the others. */

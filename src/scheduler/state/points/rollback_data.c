@@ -20,8 +20,32 @@ static void obstacle_report(struct data_plan *plan, bool force, const struct dat
         (void)data_obstacle_set(&plan->obstacle, o->code, "%s; to roll back without this data, add --force", o->text);
 }
 
+static bool list_has(const void *ctx, const uint8_t home[16]) {
+    const struct bytes *list = ctx;
+    for (size_t at = 0; at + 16 <= list->len; at += 16)
+        if (uuid_same(list->data + at, home)) return true;
+    return false;
+}
+
+struct machine_filter machine_filter_of(const struct bytes *list) {
+    return (struct machine_filter){list_has, list};
+}
+
+/* Returns whether the plan skips this data. Data beyond the limit is planned as usual. */
+static bool data_skip(struct data_plan *plan, struct skipped_data data) {
+    if (!plan->skips.has || !plan->skips.has(plan->skips.ctx, data.home)) return false;
+    for (const struct skipped_data *other = plan->skipped; other < plan->skipped + plan->skipped_count; other++)
+        if (!strcmp(other->name, data.name) && uuid_same(other->home, data.home)) return true;
+    if (plan->skipped_count == VOLUME_JOB_ITEMS_MAX) return false;
+    plan->skipped[plan->skipped_count++] = data;
+    return true;
+}
+
 static void item_add(const struct state *state, const struct point *point, bool force, struct data_plan *plan) {
     struct data_obstacle obstacle = {0};
+    if (!point_is_backup(point) &&
+        data_skip(plan, (struct skipped_data){point->name, point->machine, point->home, point}))
+        return;
     const struct data_item item = {.point = point, .volume = point_volume(state, point), .name = point->name};
     if (!data_plan_add(state, plan, item, &obstacle)) obstacle_report(plan, force, &obstacle);
 }
@@ -139,7 +163,10 @@ static bool removals_await(const struct wanted *w, bool force, struct data_plan 
     for (const struct volume *v = NULL; (v = family_after(state_family(w->state, w->role, w->name), v));) {
         if (!is_going_to_trash(w->state, v) || !writers_are_wanted(w, v->last_writers)) continue;
         struct data_obstacle obstacle = {0};
-        if (point_agent_check(volume_agent(w->state, v), v->machine, &obstacle) || !strcmp(obstacle.code, "pending")) {
+        if (data_skip(plan, (struct skipped_data){v->name, v->machine, v->home, NULL})) {
+            pending |= w->count <= 1;
+        } else if (point_agent_check(volume_agent(w->state, v), v->machine, &obstacle) ||
+                   !strcmp(obstacle.code, "pending")) {
             plan->waits = pending = true;
         } else {
             obstacle_report(plan, force, &obstacle);
@@ -150,14 +177,18 @@ static bool removals_await(const struct wanted *w, bool force, struct data_plan 
 }
 
 /* Several volumes of one name are restored only if different copies of a service wrote them in one revision. */
+static bool points_fit(const struct point *a, const struct point *b) {
+    if (strcmp(a->name, b->name) != 0) return true;
+    if (uuid_same(a->home, b->home) || point_writers_compare(a->writers, b->writers) != WRITERS_SIBLINGS) return false;
+    return a->kind != b->kind || a->revision == b->revision;
+}
+
+/* A skipped point counts too, so that older data does not take its place. */
 static bool fits_plan(const struct data_plan *plan, const struct point *p) {
-    for (uint32_t i = 0; i < plan->count; i++) {
-        const struct point *other = plan->items[i].point;
-        if (strcmp(other->name, p->name) != 0) continue;
-        if (uuid_same(other->home, p->home) || point_writers_compare(other->writers, p->writers) != WRITERS_SIBLINGS)
-            return false;
-        if (other->kind == p->kind && other->revision != p->revision) return false;
-    }
+    for (uint32_t i = 0; i < plan->count; i++)
+        if (!points_fit(plan->items[i].point, p)) return false;
+    for (uint32_t i = 0; i < plan->skipped_count; i++)
+        if (plan->skipped[i].point && !points_fit(plan->skipped[i].point, p)) return false;
     return true;
 }
 
@@ -191,7 +222,8 @@ const struct point *revision_trash_before(const struct state *state, const struc
     const struct wanted w = {.state = state, .role = stack->role, .name = name};
     if (!ended_with_removal(stack, revision)) return NULL;
     for (unsigned n = 0; n <= VOLUME_JOB_ITEMS_MAX && (p = trashed_before(&w, p)); n++)
-        if (p->revision == revision->ordinal && !strcmp(p->stack, stack->name)) return p;
+        if (p->revision == revision->ordinal && p->number > stack->point_floor && !strcmp(p->stack, stack->name))
+            return p;
     return NULL;
 }
 
@@ -213,7 +245,7 @@ void rollback_snapshots_add(const struct state *state, const struct revision *ta
         for (uint32_t k = 0; k < policy->mount_count; k++)
             revision_trash_add(state, target, policy->mounts[k].name, force, plan);
     }
-    if (!next_has_points && plan->count == 0) saved_points_add(state, target, force, plan);
+    if (!next_has_points && plan->count + plan->skipped_count == 0) saved_points_add(state, target, force, plan);
 }
 
 /* ---- volumes that would be empty ---- */
@@ -234,6 +266,7 @@ void rollback_trash_plan(const struct state *state, const struct volume_job *job
     const struct stack_record *stack = state_stack(state, job->role, job->stack);
     const struct revision *target = stack ? stack_revision(stack, job->to) : NULL;
     memset(ret, 0, sizeof *ret);
+    ret->skips = machine_filter_of(&job->skipped_machines);
     for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
         if (s->held_by != job->number || s->removed) continue;
         const struct version *version = target ? revision_find(state, target, s->name).version : NULL;

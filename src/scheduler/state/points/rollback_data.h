@@ -6,6 +6,10 @@
 #include "scheduler/state/points/data_plan.h"
 #include "scheduler/state/services/stacks.h"
 
+#define SKIPPED_DATA_LEVEL 6 /* StackRollback has skipped_machines and prepare_data */
+
+/* Selects the machines in a list of UUIDs such as StackRollback.skipped_machines, which it borrows. */
+struct machine_filter machine_filter_of(const struct bytes *list);
 /* Returns the default target of a rollback with data, or NULL. After a rollback without data, that is the same target
  * again. After one with data, it is the revision before, so the second rollback undoes the first. */
 const struct revision *stack_data_rollback_default(const struct stack_record *stack);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The last revisions of deleted services and stacks. A new object with the same name continues after that revision, so
- * that a stale `if_revision` never matches it.
+ * The last revisions of deleted services and stacks. A new service with the same name continues after that revision, so
+ * that a stale `if_revision` never matches it. So does a stack at level 5. From level 6, a stack begins at 1 again, and
+ * the record says which of its numbers are ambiguous (api/services/shown_revisions.h).
  *
  * When a table is full, its oldest record is merged into a floor that applies to every name without a record. */
 #ifndef CONCLAVE_SCHEDULER_STATE_REQUESTS_RETIRED_NAMES_H

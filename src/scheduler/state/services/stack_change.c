@@ -70,13 +70,19 @@ static struct object_name name_of(const struct stack_record *stack) {
     return (struct object_name){RECORD_RETIRED_STACK, stack->role, stack->name};
 }
 
+static bool renumbers(const struct state *state) {
+    return state_config(state)->level >= RENUMBERING_LEVEL;
+}
+
 struct revision *revision_add(struct state *state, const struct stack_record *known) {
     struct stack_record *stack = stack_change(state, known);
     struct revision *revision = record_put(state, RECORD_REVISION, ++state->revision_last);
     CHECK(stack->revision_count < STACK_REVISIONS + 2);
     revision->stack = stack->number;
-    revision->ordinal =
-        1 + (stack->revision_count ? stack_latest(stack)->ordinal : retired_revision(state, name_of(stack)));
+    if (stack->revision_count)
+        revision->ordinal = stack_latest(stack)->ordinal + 1;
+    else
+        revision->ordinal = renumbers(state) ? 1 : retired_revision(state, name_of(stack)) + 1;
     stack->revisions[stack->revision_count++] = revision;
     stack->edited = false;
     return revision;
@@ -121,6 +127,7 @@ const struct stack_record *stack_add(struct state *state, const char *role, cons
     struct stack_record *stack = record_put(state, RECORD_STACK, ++state->stack_last);
     text_set(&stack->role, role);
     text_set(&stack->name, name);
+    if (renumbers(state)) stack->point_floor = state->point_last;
     map_put(&state->stack_names, stack_key_hash(role, name), stack->number);
     return stack;
 }
@@ -135,7 +142,8 @@ void stack_trim(struct state *state, const struct stack_record *stack) {
 }
 
 void stack_drop(struct state *state, const struct stack_record *stack) {
-    name_retire(state, name_of(stack), stack_latest(stack)->ordinal, 0);
+    uint64_t last = stack_latest(stack)->ordinal, earlier = retired_revision(state, name_of(stack));
+    name_retire(state, name_of(stack), renumbers(state) && earlier > last ? earlier : last, 0);
     while (stack->revision_count)
         revision_drop(state, stack, stack->revision_count - 1);
     CHECK(map_drop(&state->stack_names, stack_key_hash(stack->role, stack->name), stack->number));

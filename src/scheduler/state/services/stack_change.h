@@ -6,6 +6,8 @@
 #include "scheduler/state/services/service_change.h"
 #include "scheduler/state/services/stacks.h"
 
+#define RENUMBERING_LEVEL 6 /* a new history begins with revision 1, even if a deleted one had the same name */
+
 static inline uint64_t stack_key_hash(const char *role, const char *name) {
     return hash64_of(name, strlen(name)) ^ hash64_of(role, strlen(role)) * UINT64_C(0x9e3779b97f4a7c15);
 }

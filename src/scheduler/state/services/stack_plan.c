@@ -30,6 +30,7 @@ struct draft {
     struct map noted_secrets;  /* name_set.h */
     bool notes_cut, keep_secrets;
     bool with_data;
+    struct machine_filter skips;
     const struct volume_job *job; /* has already chosen the data; NULL: this plan does */
     struct map reverted;          /* name_set.h: the volumes whose data returns to the time of the revision */
 };
@@ -284,6 +285,12 @@ static void downgrade_check(struct draft *d, struct restore_item *item) {
         if (d->plan->items[i].service->number == writer->service) d->plan->items[i].action = RESTORE_KEEP;
 }
 
+static bool is_skipped(const struct draft *d, const char *volume) {
+    for (uint32_t i = 0; i < d->plan->data.skipped_count; i++)
+        if (!strcmp(d->plan->data.skipped[i].name, volume)) return true;
+    return false;
+}
+
 static void deleted_volumes_note(struct draft *d, const struct restore_item *item) {
     const struct version *v = item->target;
     for (size_t i = 0; v->wrote_index && i < v->policy.mount_count; i++) {
@@ -293,8 +300,9 @@ static void deleted_volumes_note(struct draft *d, const struct restore_item *ite
         const struct volume *volume = family_after(family, NULL);
         while (volume && volume->phase == VOLUME_REMOVING)
             volume = family_after(family, volume);
-        if (volume || name_set_find(&d->reverted, name)) continue;
-        if (data_plan_covers(d->state, &d->plan->data, d->stack->role, name))
+        bool is_reverted = name_set_find(&d->reverted, name), is_prepared = is_reverted && !d->with_data;
+        if (!is_prepared && (volume || is_reverted)) continue;
+        if (is_prepared || (data_plan_covers(d->state, &d->plan->data, d->stack->role, name) && !is_skipped(d, name)))
             note_add(d, "volume %s of %s is restored from the trash", name, item->name);
         else
             note_add(d, "volume %s was deleted, so %s gets an empty volume", name, item->name);
@@ -307,6 +315,7 @@ static void kept_volumes_note(struct draft *d, const struct restore_item *item) 
         bool is_storage = at > item->target->policy.mount_count;
         if (!is_storage && !state_family(d->state, role, name)) continue; /* it has no data */
         if (name_set_find(&d->reverted, name) || data_plan_covers(d->state, &d->plan->data, role, name)) continue;
+        if (is_skipped(d, name)) continue;
         note_add(d, "volume %s of %s has no usable snapshot from that time, so its data is not rolled back", name,
                  item->name);
     }
@@ -321,7 +330,7 @@ static void unused_trash_note(struct draft *d, const struct restore_item *item, 
                         data_plan_covers(d->state, data, d->stack->role, name);
         for (uint32_t i = 0; i < data->count; i++)
             restored |= data->items[i].point == trashed;
-        if (!trashed || restored) continue;
+        if (!trashed || restored || is_skipped(d, name) || name_set_find(&d->reverted, name)) continue;
         note_add(d,
                  "volume %s of %s keeps its newer data, and the data of revision %" PRIu64
                  " stays in the trash; to restore that, run: conclave volume restore %s --from " POINT_ID_FORMAT "%s%s",
@@ -345,6 +354,9 @@ static void snapshots_plan(struct draft *d) {
 static void data_check(struct draft *d) {
     struct data_plan *data = &d->plan->data;
     const char *role = d->stack->role, *name = d->stack->name;
+    for (uint32_t i = 0; i < data->skipped_count; i++)
+        note_add(d, "the data of volume %s on %s is not restored, because that machine is unavailable",
+                 data->skipped[i].name, data->skipped[i].machine);
     if (d->job || !(data->count || data->waits || data->obstacle.code)) return;
     if (stack_restore_job(d->state, role, name)) {
         data->obstacle.code = NULL;
@@ -507,6 +519,7 @@ static struct restore_plan *plan_make(struct draft d) {
     buf_init(&plan->notes, REVISION_NOTES_MAX + 1);
     buf_init(&d.foreign, UINT32_MAX);
     plan->count = members;
+    plan->data.skips = d.skips;
     for (const struct service *s = NULL; (s = stack_service_after(state, d.stack, s));)
         if (!revision_find(state, target, s->name).version)
             plan->items[plan->count++] = (struct restore_item){s->name, RESTORE_REMOVE, .service = s};
@@ -518,6 +531,7 @@ static struct restore_plan *plan_make(struct draft d) {
         plan->changes |= plan->items[i].action != RESTORE_UNCHANGED && plan->items[i].action != RESTORE_KEEP;
     plan->changes |= plan->data.count || d.job;
     data_check(&d);
+    plan->data.skips = (struct machine_filter){0}; /* Its context does not outlive the call. */
     removals_plan(&d);
     if (d.notes_cut) (void)buf_append_str(&plan->notes, NOTES_CUT);
     CHECK(buf_append_byte(&plan->notes, '\0') == 0);
@@ -533,11 +547,23 @@ struct restore_plan *restore_plan_new(const struct state *state, const struct re
     return plan_make((struct draft){state, revision_stack(state, target), target, mode, .keep_secrets = keep_secrets});
 }
 
-struct restore_plan *restore_plan_of_command(const struct state *state, const struct revision *target,
-                                             const Conclave__Log__StackRollback *c, const struct volume_job *job) {
+static struct restore_plan *manual_plan_make(const struct state *state, const struct revision *target,
+                                             const Conclave__Log__StackRollback *c, const struct volume_job *job,
+                                             struct machine_filter skips) {
     return plan_make((struct draft){state, revision_stack(state, target), target,
                                     c->force ? RESTORE_FORCED : RESTORE_MANUAL, .keep_secrets = c->keep_secrets,
-                                    .with_data = c->with_data, .job = job});
+                                    .with_data = c->with_data, .skips = skips, .job = job});
+}
+
+struct restore_plan *restore_plan_of_command(const struct state *state, const struct revision *target,
+                                             const Conclave__Log__StackRollback *c, const struct volume_job *job) {
+    const struct bytes skipped = {c->skipped_machines.data, c->skipped_machines.len};
+    return manual_plan_make(state, target, c, job, machine_filter_of(&skipped));
+}
+
+struct restore_plan *restore_plan_skipping(const struct state *state, const struct revision *target,
+                                           const Conclave__Log__StackRollback *c, struct machine_filter skips) {
+    return manual_plan_make(state, target, c, NULL, skips);
 }
 
 void restore_plan_free(struct restore_plan *plan) {

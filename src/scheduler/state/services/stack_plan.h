@@ -57,6 +57,9 @@ struct restore_plan *restore_plan_new(const struct state *state, const struct re
 /* Plans a manual rollback with the command's options. If `job` is not NULL, that job has already chosen the data. */
 struct restore_plan *restore_plan_of_command(const struct state *state, const struct revision *target,
                                              const Conclave__Log__StackRollback *c, const struct volume_job *job);
+/* The same without a job, but `skips` replaces the command's skipped_machines. */
+struct restore_plan *restore_plan_skipping(const struct state *state, const struct revision *target,
+                                           const Conclave__Log__StackRollback *c, struct machine_filter skips);
 void restore_plan_free(struct restore_plan *plan);
 /* Returns what apply would decide about the plan's puts, and changes nothing (apply_stack_rollback.c). */
 enum outcome_code restore_plan_judge(const struct state *state, const struct restore_plan *plan, struct outcome *ret);

@@ -214,7 +214,8 @@ def stack_rollback(turn: Turn) -> None:
     stack.disrupt(Guarantee.WEB if is_sound else Guarantee.NONE)
     target = "" if stack.clean and number == listed["rollback_to"] else f" --to {number}"
     target += keep_secrets(turn)
-    outcome = follow_flags(turn, turn.change(f"stack rollback{target}", may_fail=True), "--force", "--from-files")
+    flags = "--force", "--from-files", "--skip-unreachable-data"
+    outcome = follow_flags(turn, turn.change(f"stack rollback{target}", may_fail=True), *flags)
     if "--from-files" in outcome.line:
         stack.secret.permit((turn.directory / "token").read_text())
     record_return(turn, outcome, release if is_sound else None)

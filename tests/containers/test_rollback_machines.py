@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A stack rollback needs a trashed volume from a machine that is drained, removed or unreachable."""
+
+import signal
+
+import pytest
+from marks import needs_root
+from testbed import Testbed, isolate, until
+
+pytestmark = needs_root
+SERVER = {
+    "image": "IMAGE",
+    "command": "sleep 900",
+    "network_mode": "none",
+    "stop_signal": "SIGKILL",
+    "x-drain": "0s",
+    "deploy": {"update_config": {"monitor": "0s"}},
+}
+SKIP = "--skip-unreachable-data"
+
+
+@pytest.fixture(scope="module")
+def where():
+    return isolate("test_rollback_machines")
+
+
+class Shop:
+    """Revision 1 has a database. Revision 2 has dropped it, and its volume is in the trash of `machine`."""
+
+    def __init__(self, bed: Testbed):
+        self.bed = bed
+        services = {"db": SERVER | {"volumes": ["rows:/data"]}, "web": SERVER | {"scale": 0}}
+        bed.up("shop", {"services": services, "volumes": {"rows": {}}})
+        bed.shell("shop-db", "echo orders >/data/rows")
+        self.machine = bed.json("volume", "ls")["volumes"][0]["machine"]
+        self.agent = bed.machine(self.machine)
+        bed.up("shop", {"services": {"web": services["web"] | {"command": "true"}}}, "--remove-orphans")
+        bed.cli("volume", "rm", "shop_rows", "--yes")
+        until("the trash", self.trash)
+
+    def trash(self) -> list:
+        return self.bed.json("volume", "history", "shop_rows").get("points", [])
+
+    def turn_off(self) -> None:
+        self.agent.kill()
+        self.agent.reap()
+
+    def roll_back(self, *flags: str, status: int = 0) -> str:
+        return self.bed.cli("stack", "rollback", "shop", "--to", 1, *flags, status=status).stderr
+
+    def assert_unchanged(self) -> None:
+        history = self.bed.get("stacks/shop/history")
+        assert history["revisions"][0]["revision"] == 2
+        assert [(one["name"], one["revision"]) for one in history["services"]] == [("shop-web", 2)]
+
+    def rows(self) -> str:
+        return self.bed.shell("shop-db", "cat /data/rows || true").stdout.strip()
+
+
+@pytest.fixture
+def shop(where, request):
+    level, timeout_ms = getattr(request, "param", ("", 600_000))
+    flags = ("--feature-level", level) if level else ()
+    with Testbed(where / f"c{len(list(where.iterdir()))}", agents=2, images=True, master_flags=flags) as bed:
+        made = Shop(bed)
+        bed.cli("config", "set", "agent_timeout_ms", timeout_ms)
+        yield made
+
+
+@pytest.mark.parametrize("shop", [("", 600_000), ("5", 3000)], indirect=True, ids=["just_off", "level5"])
+def test_a_rollback_proceeds_without_the_trash_of_a_drained_machine(shop):
+    shop.bed.cli("agent", "drain", shop.machine)
+    shop.turn_off()
+    assert "warning: the rollback proceeds without the data of volume shop_rows" in shop.roll_back()
+    assert shop.rows() == "" and shop.trash()
+
+
+@pytest.mark.parametrize("shop", [("", 3000), ("5", 3000)], indirect=True, ids=["current", "level5"])
+def test_an_unreachable_machine_fails_a_rollback_before_any_change(shop):
+    shop.turn_off()
+    plan = "POST", "stacks/shop/rollback", {"to": 1, "dry_run": True}
+    until("the lost connection", lambda: shop.bed.api(*plan).json()["obstacles"])
+    assert SKIP in shop.roll_back(status=1)
+    shop.assert_unchanged()
+    assert "without the data of volume shop_rows" in shop.roll_back(SKIP)
+    assert shop.rows() == "" and shop.trash()
+
+
+def test_a_rollback_switches_no_version_before_its_data_is_ready(shop):
+    shop.agent.kill(signal.SIGSTOP)
+    try:
+        with shop.bed.spawn("stack", "rollback", "shop", "--to", 1) as rollback:
+            until("the new volume", lambda: shop.bed.json("volume", "ls").get("volumes"))
+            shop.assert_unchanged()
+            shop.bed.cli("volume", "restore", "shop_rows", "--cancel")
+            assert rollback.wait(shop.bed.command_timeout) == 1
+    finally:
+        shop.agent.kill(signal.SIGCONT)
+    shop.assert_unchanged()
+    assert "restored from the trash" in shop.roll_back()
+    assert shop.rows() == "orders"
