@@ -66,4 +66,32 @@ static inline char *utf8_repair(char *text) {
     return text;
 }
 
+/* Returns the length of the character at `p`, or 0 if a terminal must not get it. */
+static inline size_t plain_length(const uint8_t *p, const uint8_t *end) {
+    uint32_t c = 0;
+    size_t n = utf8_decode(p, end, &c);
+    bool turns = (c >= 0x200e && c <= 0x200f) || (c >= 0x2028 && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
+    return c < 0x20 || (c >= 0x7f && c < 0xa0) || turns ? 0 : n;
+}
+
+/* Makes one user's text harmless for another user's terminal. Replaces by '?', in place, all control characters, marks
+ * that change the direction of writing, and broken UTF-8. The text does not become longer. */
+static inline void text_plain(char *text) {
+    uint8_t *out = (uint8_t *)text;
+    const uint8_t *p = out, *end = p + strlen(text);
+    while (p < end) {
+        size_t n = plain_length(p, end);
+        if (n) {
+            memmove(out, p, n);
+            out += n;
+            p += n;
+            continue;
+        }
+        *out++ = '?';
+        for (p++; p < end && (*p & 0xc0) == 0x80;) /* each character gives one '?' */
+            p++;
+    }
+    *out = 0;
+}
+
 #endif

@@ -251,10 +251,11 @@ def test_a_tenants_job_that_fails_on_one_machine_does_not_degrade_the_cluster(be
     assert until("the machine is named", named) == ["warnings"]
 
 
-READS = """status;doctor;doctor --survives;ps;ps odd-web;why odd-web;why odd-idle;inspect odd-web;history odd-web;stack ls
-stack show odd;stack history odd;task ls --all;task show odd-web.1.1;framework ls;role ls;role show ROLE;volume ls
-volume show odd_data;volume history;secret ls;batch ls;batch show 1;why 1;job ls;events;incidents;audit;backup status
-log ls;state show;role show ROLE/none;drill machine a1 --plan;agent ls;agent drain a1;agent drain a2"""
+READS = """status;doctor;doctor --survives;ps;ps odd-web;why odd-web;why odd-idle;inspect odd-web;history odd-web
+stack ls;stack show odd;stack history odd;task ls --all;task show odd-web.1.1;framework ls;role ls
+role show ROLE;volume ls;volume show odd_data;volume history;secret ls;batch ls;batch show 1;why 1;job ls
+events;incidents;audit;backup status;log ls;state show;role show ROLE/none;drill machine a1 --plan
+agent ls;agent drain a1;agent drain a2"""
 
 
 def test_a_tenants_text_stays_text_in_an_administrators_terminal(bed):

@@ -5,7 +5,7 @@
 
 #include <stddef.h>
 
-#include "wire/plain_text.h"
+#include "wire/utf8.h"
 
 /* Writes the text to stdout after the replacement of text_plain. */
 void print_plain(const char *text);

@@ -24,7 +24,7 @@
 #include "scheduler/state/level.h"
 #include "scheduler/state/principals.h"
 #include "wire/health/alarm_levels.h"
-#include "wire/plain_text.h"
+#include "wire/utf8.h"
 
 #define DAY_S     86400
 #define HOUR_MS   3600000

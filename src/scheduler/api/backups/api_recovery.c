@@ -12,7 +12,7 @@
 #include "scheduler/state/backups/restore_tests.h"
 #include "scheduler/state/points/migrations.h"
 #include "wire/names.h"
-#include "wire/plain_text.h"
+#include "wire/utf8.h"
 
 #define ROWS_MAX     2000  /* in each list, which bounds the time on the state thread */
 #define RECONNECT_MS 10000 /* a shorter absence may be a restart or an election */
