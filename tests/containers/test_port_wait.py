@@ -66,6 +66,7 @@ def finish(process):
 def never_listening(bed, released):
     """These commands wait for the whole time, so they run beside the other tests."""
     db = {"expose": [8000]}
+    bed.cli("compose", *write(bed, "limit", db), "pull")  # A slow pull would count toward the limits.
     limited = "up", "--atomic", "--wait", "--wait-timeout", 28
     commands = [
         bed.spawn("up", "--atomic", *write(bed, "deaf", db)),
