@@ -19,7 +19,7 @@ KINDS = {
     "lint/tidy", "lint/cppcheck", "unit/test_planner", "sim/sim_quick_d", "asan/test_planner", "fuzz/fuzz_http",
     "asan-clusters/sanitized_busy_cluster", "tsan/sanitized_busy_cluster", "integration/access_matrix",
     "integration/campaign_replicated", "integration/page", f"integration/releases_rolling_{LATEST_RELEASE}_mixed",
-    "jepsen/run", "clients/pymesos-executor", "secrets/leak_search",
+    "jepsen/run", "clients/pymesos-executor", "secrets/leak_search", "integration/campaign_against",
     "integration/test_backup_smoke", "integration/test_drill_smoke", "integration/test_proxy_smoke",
     "integration/test_idempotency", "integration/test_data_undo", "integration/test_point_crashes",
 }
