@@ -2,6 +2,7 @@
 """Runs plans, and keeps each run under a key of everything that determines it."""
 
 import dataclasses
+import fcntl
 import hashlib
 import inspect
 import json
@@ -43,7 +44,6 @@ class Records:
         self.directory, self.old_client, self.part = directory, old_client, scratch / "part"
         self.cpu_seconds: dict[pathlib.Path, float] = {}  # of each run that was used
         self._slots = threading.Semaphore(jobs)
-        self._locks: dict[pathlib.Path, threading.Lock] = {}  # The release and the subject can be one binary.
         self._source = "".join((HERE / name).read_text() for name in SOURCES)
         self._action_sources = {name: inspect.getsource(one.run) for name, one in ACTIONS.items()}
         compile_part(self.part)
@@ -59,7 +59,9 @@ class Records:
 
     def run(self, program: Program, plan: Plan, number: int) -> Run:
         where = self.place(program, plan) / str(number)
-        with self._locks.setdefault(where, threading.Lock()):
+        where.parent.mkdir(parents=True, exist_ok=True)
+        with open(where.with_suffix(".lock"), "w") as lock:  # Comparisons with two releases share the subject's runs.
+            fcntl.flock(lock, fcntl.LOCK_EX)
             if not (where / "run.json").exists():
                 with self._slots:
                     self._record(where, program, plan)
