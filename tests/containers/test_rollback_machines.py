@@ -75,6 +75,20 @@ def test_a_rollback_proceeds_without_the_trash_of_a_drained_machine(shop):
     assert shop.rows() == "" and shop.trash()
 
 
+def test_a_rollback_proceeds_if_the_drained_machine_still_looks_connected(shop):
+    shop.bed.cli("agent", "drain", shop.machine, "--move-volumes")
+    shop.agent.kill(signal.SIGSTOP)  # As after a power cut, its connection stays open.
+    try:
+        with shop.bed.spawn("stack", "rollback", "shop", "--to", 1) as rollback:
+            until("the new volume", lambda: shop.bed.json("volume", "ls").get("volumes"))
+            shop.turn_off()
+            errors = rollback.communicate(timeout=shop.bed.command_timeout)[1]
+    finally:
+        shop.turn_off()
+    assert rollback.returncode == 0 and "proceeds without the data of volume shop_rows" in errors, errors
+    assert shop.rows() == "" and shop.trash()
+
+
 @pytest.mark.parametrize("shop", [("", 3000), ("5", 3000)], indirect=True, ids=["current", "level5"])
 def test_an_unreachable_machine_fails_a_rollback_before_any_change(shop):
     shop.turn_off()
@@ -99,3 +113,16 @@ def test_a_rollback_switches_no_version_before_its_data_is_ready(shop):
     shop.assert_unchanged()
     assert "restored from the trash" in shop.roll_back()
     assert shop.rows() == "orders"
+
+
+def test_a_deployment_that_overtakes_a_rollback_says_that_the_data_stays_in_the_trash(shop):
+    shop.agent.kill(signal.SIGSTOP)
+    with shop.bed.spawn("stack", "rollback", "shop", "--to", 1) as rollback:
+        try:
+            until("the new volume", lambda: shop.bed.json("volume", "ls").get("volumes"))
+            services = {"db": SERVER | {"volumes": ["rows:/data"]}}
+            output = shop.bed.up("shop", {"services": services, "volumes": {"rows": {}}}, "-d").stderr
+        finally:
+            shop.agent.kill(signal.SIGCONT)
+            rollback.kill()
+    assert "conclave volume restore shop_rows --from" in output

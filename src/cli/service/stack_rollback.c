@@ -30,6 +30,7 @@ struct rollback {
     struct rollback_secrets secrets;
     uint64_t to;
     const VolumeJob *restore; /* that has finished, or NULL */
+    bool preparation_failed;  /* the volume job has ended without changing any data or version */
     bool force, plan_only, from_files, with_data, skip_unreachable_data;
     bool is_automatic; /* it undoes the caller's own change, so the plan needs no review */
 };
@@ -116,7 +117,9 @@ static void plan_print(const struct service_client *c, const Plan *plan) {
     for (size_t i = 0; i < plan->n_warnings; i++)
         service_warn("%s", plan->warnings[i]);
     for (size_t i = 0; i < plan->n_skipped_volumes && !plan->n_obstacles; i++)
-        service_warn("the rollback proceeds without the data of volume %s", plan->skipped_volumes[i]);
+        service_warn("the rollback proceeds without the data of volume %s; to restore it when its machine is back, "
+                     "run conclave volume restore",
+                     plan->skipped_volumes[i]);
     for (size_t i = 0; i < plan->n_obstacles; i++)
         stack_report("%s", plan->obstacles[i]->text);
 }
@@ -210,6 +213,7 @@ static int data_follow(struct rollback *r, Plan *plan) {
     bool has_replaced = false;
     int rc = volume_job_await(c, plan->job, r->waiting.ms, &job);
     if (job && job->revision) plan->revision = job->revision;
+    r->preparation_failed = job && !strcmp(job->state, "failed") && !job->committed && !job->revision;
     if (rc) return rc;
     CHECK(job);
     r->restore = job;
@@ -220,6 +224,22 @@ static int data_follow(struct rollback *r, Plan *plan) {
         stack_report("to undo this, run: conclave stack rollback %s%s --with-data --to %" PRIu64, plan->stack,
                      role_argument(c, plan->role), job->from_revision);
     return 0;
+}
+
+/* A machine that has just been turned off still looks connected, so the first plan can count on its data. After the
+ * failure, a new plan either skips that data or names the remedy. Otherwise, this returns the failure, `rc`. */
+static int plan_again_without_machine(struct rollback *r, Plan **plan, int rc) {
+    const struct err failure = r->client.err;
+    Plan *again = NULL;
+    r->to = (*plan)->to;
+    if (plan_get(r, &again) || again->n_skipped_volumes <= (*plan)->n_skipped_volumes) {
+        r->client.err = failure;
+        return rc;
+    }
+    r->client.err = (struct err){0};
+    *plan = again;
+    rc = plan_execute(r, plan);
+    return rc == 0 && (*plan)->job ? data_follow(r, *plan) : rc;
 }
 
 static int rollback(struct rollback *r, const char *operand) {
@@ -240,6 +260,7 @@ static int rollback(struct rollback *r, const char *operand) {
     rc = plan_execute(r, &plan);
     if (rc) return rc;
     if (plan->job && !r->waiting.detach) rc = data_follow(r, plan);
+    if (r->preparation_failed) rc = plan_again_without_machine(r, &plan, rc);
     if (c->o.output != OUTPUT_TABLE) print_row(&plan->base);
     if (rc) return rc;
     if (plan->n_obstacles) return err_set(&c->err, ERR_EXISTS, "no service was changed");

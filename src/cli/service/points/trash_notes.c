@@ -17,6 +17,11 @@ static bool is_newly_mounted(struct planned_services services, const char *name)
     return false;
 }
 
+/* A deployment overtakes a rollback that is still preparing a new volume, which then never gets its data. */
+static bool supplies_data(const VolumeRow *volume) {
+    return volume->current && !(volume->restore_job && !strcmp(volume->state, "new"));
+}
+
 int trash_notes_print(struct service_client *c, struct planned_services services, const char *role) {
     const struct volume_query query = {.role = role};
     PointList *points = NULL;
@@ -28,7 +33,7 @@ int trash_notes_print(struct service_client *c, struct planned_services services
     rc = volumes_get(c, &query, &c->arena, &volumes);
     if (rc) return rc;
     for (size_t i = 0; i < volumes->n_volumes; i++)
-        if (volumes->volumes[i]->current) (void)name_set_add(&skipped, volumes->volumes[i]->name);
+        if (supplies_data(volumes->volumes[i])) (void)name_set_add(&skipped, volumes->volumes[i]->name);
     for (size_t i = 0; i < points->n_points; i++) {
         const PointRow *point = points->points[i];
         if (strcmp(point->cause, "removal") != 0 || !strcmp(point->state, "removing")) continue;
