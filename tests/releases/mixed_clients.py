@@ -84,6 +84,7 @@ def test_a_purged_stack_begins_at_revision_1_and_rejects_a_resent_rollback(bed, 
             bed.up(stack, {"services": {"web": SERVER | {"command": release, "scale": 0}}}, program=program)
         if is_recreated:
             assert request(bed.leader(), "POST", f"/conclave/v1/stacks/{stack}/rollback", resent, headers)[0] == 412
+            bed.api("POST", f"stacks/{stack}/rollback", resent, status=412)  # The same from another program.
         bed.cli("stack", "rollback", stack, "--to", 1, program=program)
         assert [one["revision"] for one in bed.get(f"stacks/{stack}/history")["revisions"]] == [3, 2, 1]
         bed.down(stack, "--purge", program=program)

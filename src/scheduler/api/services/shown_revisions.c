@@ -32,7 +32,9 @@ static uint64_t key_of(const struct call *call, const struct stack_record *stack
     return hash64_of(parts, sizeof parts);
 }
 
+/* The CLI's `up` reads the history while it waits, so such a read is no evidence that the user has seen the number. */
 void latest_revision_show(const struct call *call, const struct stack_record *stack, enum revision_view view) {
+    if (view == SHOWN_IN_HISTORY && call_is_from_cli(call)) return;
     uint64_t key = key_of(call, stack, view);
     if (number_was_used(call, stack)) call->modules->shown_revisions->keys[key % SHOWN_MAX] = key;
 }
@@ -42,8 +44,8 @@ static bool was_shown(const struct call *call, const struct stack_record *stack,
     return call->modules->shown_revisions->keys[key % SHOWN_MAX] == key;
 }
 
-/* The CLI always asks for a plan before a rollback. Its `up` reads the history too, so that is no evidence.
- * Another client whose request was forwarded has read the history from a master that the leader cannot ask. */
+/* The CLI always asks for a plan before a rollback. Another client whose request was forwarded has read the history
+ * from a master that the leader cannot ask. */
 bool latest_revision_is_ambiguous(const struct call *call, const struct stack_record *stack) {
     if (!number_was_used(call, stack) || was_shown(call, stack, SHOWN_IN_PLAN)) return false;
     if (call_is_from_cli(call)) return true;
