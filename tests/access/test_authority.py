@@ -9,6 +9,7 @@ import re
 import pytest
 from backup_targets import Directory, fast_restic
 from cluster import TOP
+from images import tool
 from marks import needs_root
 from testbed import ANY, Namespaces, Testbed, isolate, until
 
@@ -121,6 +122,18 @@ def test_a_confined_users_stack_is_not_the_proxy(bed, drained):
     for user in "admin", "viewer":
         assert "'carol'" in bed.text("proxy", "status", user=user, status=1)
     assert "not serving" in bed.text("proxy", "status", "--adopt", status=2)
+
+
+def test_a_tenant_cannot_replace_the_image_of_a_service_that_serves_all_roles(bed):
+    archive = bed.where / "image.tar"
+    tool("skopeo", "copy", "-q", bed.image, f"docker-archive:{archive}:entry:1")
+    for name in "entry:1", "app:1":
+        bed.cli("image", "push", archive, name)
+    entry = {"image": "images.conclave/entry:1", "x-all-networks": True} | NOWHERE
+    deploy(bed, "admin", "edge", {"entry": entry, "app": {"image": "images.conclave/app:1"} | NOWHERE})
+    assert "edge-entry runs it for all roles" in bed.text("image", "push", archive, "entry:1", user="dave", status=1)
+    for user, name in ("dave", "entry:2"), ("dave", "app:1"), ("second", "entry:1"):
+        bed.cli("image", "push", archive, name, user=user)
 
 
 def test_a_removed_tenant_is_not_trusted(bed, drained):
@@ -314,7 +327,8 @@ def test_a_tenant_cannot_clear_another_roles_failure(bed, level):
     assert len(warnings(bed, "BACKUP_TEST_FAILED")) == (2 if level == 6 else 1)
     report(bed, "mallory", "red", "mine")
     assert last_test(bed, "bob") == last_test(bed, "admin") == ("shop", "db is unhealthy")
-    assert [warning["next"] for warning in warnings(bed, "BACKUP_TEST_FAILED")] == ["db is unhealthy"]
+    [warning] = warnings(bed, "BACKUP_TEST_FAILED")
+    assert warning["next"].endswith("its user reported: db is unhealthy")
     assert b"\nconclave_backup_test_failed 1" in bed.api("GET", "/metrics/services").body
     report(bed, "bob", "blue", "shop")
     assert not warnings(bed, "BACKUP_TEST_FAILED")

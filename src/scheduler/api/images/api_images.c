@@ -129,7 +129,7 @@ void serve_register_image(struct call *call) {
         call_reply_format(call, 400, "The request body must contain role, name, digest and agent: %s", err.text);
         return;
     }
-    if (!image_change_admit(call, put->role)) return;
+    if (!image_change_admit(call, put->role) || !image_tag_admit(call, put->role, put->name)) return;
     const char *fault = image_fields_fault(put->role, put->name, put->digest);
     const struct agent *agent = state_agent_by_id(call->lead->state, put->agent);
     if (fault) {

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/api/images/image_rights.h"
 
+#include <string.h>
+
 #include "base/err_cause.h"
+#include "scheduler/api/run_rights.h"
 #include "scheduler/state/images.h"
 #include "wire/names.h"
 
@@ -18,4 +21,22 @@ bool image_change_admit(const struct call *call, const char *role) {
     else
         return true;
     return false;
+}
+
+bool image_tag_admit(const struct call *call, const char *role, const char *name) {
+    const struct state *state = call->lead->state;
+    if (caller_may(call->caller, RIGHT_ADMIN)) return true;
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
+        const Conclave__Services__Spec *spec = state_version(state, s->version)->parsed;
+        struct pushed_reference used;
+        if (s->removed || !spec->all_networks || !spec_names_image(spec, "", &used)) continue;
+        if (*used.digest || strcmp(used.name, name) != 0 || strcmp(service_role(state, s), role) != 0) continue;
+        if (run_rights_service(call->caller, state, s, false, &(struct err){0}) == 0) continue;
+        call_reply_format(call, 403,
+                          "User '%s' is not allowed to replace image %.160s, because service %.64s runs it for all "
+                          "roles: choose another tag",
+                          call->principal, name, s->name);
+        return false;
+    }
+    return true;
 }

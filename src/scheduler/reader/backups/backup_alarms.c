@@ -88,10 +88,13 @@ static void images_check(const struct state *state, struct alarms *ret) {
 
 static void tests_check(const struct state *state, struct alarms *ret) {
     struct alarm_quota quota = {0};
+    char next[ADVICE_BYTES];
     for (struct restore_test test = {0}; restore_test_next(state, &test);) {
         if (!*test.error || !alarm_quota_take(&quota, test.role)) continue;
-        alarms_add(ret, "BACKUP_TEST_FAILED", 0, test.error, "the last restore test of stack %.80s has failed",
-                   test.stack);
+        /* The error is a user's text, which must not read as the cluster's own advice. */
+        (void)snprintf(next, sizeof next, "repeat the test after a fix; its user reported: %.*s", BACKUP_ERROR_MAX,
+                       test.error);
+        alarms_add(ret, "BACKUP_TEST_FAILED", 0, next, "the last restore test of stack %.80s has failed", test.stack);
         alarms_last_about(ret, test.record);
         alarms_last_only_warns(ret); /* Any role can report a test, which must not degrade the cluster. */
     }
