@@ -23,6 +23,11 @@ from against.campaign import campaign_of
 from against.plan import LENGTH, Plan, draw
 
 COMMITS = [release.commit for release in releases.GUARDED]
+COMMIT_OF_VERSION = {release.version: release.commit for release in releases.GUARDED}
+
+
+def commit_of(release: str) -> str:
+    return COMMIT_OF_VERSION.get(release, release)
 
 
 def names(text: str) -> list[str]:
@@ -41,9 +46,9 @@ def parse() -> argparse.Namespace:
     epilog = f"Actions: {', '.join(ACTIONS)}. Features: {', '.join(FEATURES)}."
     parser = argparse.ArgumentParser(prog="./dev campaign against", description=__doc__, epilog=epilog)
     add = parser.add_argument
-    add("release", choices=COMMITS, metavar="REV", help="a commit from tests/releases/releases.tsv")
-    add("--subject", metavar="REV|PATH", help="the program to judge (default: this tree, or CONCLAVE_BIN)")
-    add("--client", choices=COMMITS, metavar="REV", help="the old client (default: the release before the newest)")
+    add("release", type=commit_of, choices=COMMITS, metavar="REV", help="a commit or version in releases.tsv")
+    add("--subject", type=commit_of, metavar="REV|PATH", help="the program to judge (default: this tree, or CONCLAVE_BIN)")
+    add("--client", type=commit_of, choices=COMMITS, metavar="REV", help="the old client (default: the last but one)")
     add("--seed", type=int, default=1, metavar="N", help="the first seed (default: 1)")
     add("--actions", type=positive, default=100, metavar="N", help="compare at least this many actions (default: 100)")
     add("--only", type=names, default=[], metavar="NAME,...", help="use only these actions; force these features")
