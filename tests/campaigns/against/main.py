@@ -47,7 +47,7 @@ def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev campaign against", description=__doc__, epilog=epilog)
     add = parser.add_argument
     add("release", type=commit_of, choices=COMMITS, metavar="REV", help="a commit or version in releases.tsv")
-    add("--subject", type=commit_of, metavar="REV|PATH", help="the program to judge (default: this tree, or CONCLAVE_BIN)")
+    add("--subject", type=commit_of, metavar="REV|PATH", help="the program to judge (default: this tree)")
     add("--client", type=commit_of, choices=COMMITS, metavar="REV", help="the old client (default: the last but one)")
     add("--seed", type=int, default=1, metavar="N", help="the first seed (default: 1)")
     add("--actions", type=positive, default=100, metavar="N", help="compare at least this many actions (default: 100)")
