@@ -13,7 +13,7 @@ from prepare import builds_of, step_title
 from programs import Program
 from selection import TABLE, Table
 
-BUDGET_S = 50 * 60      # CI has 90 minutes, and its machines can be much slower than recorded.
+BUDGET_S = 52 * 60      # CI has 90 minutes, and its machines can be much slower than recorded.
 DEFAULT_BUDGET_S = 12 * 60      # For ./dev test in a fresh clone, without downloads.
 
 

@@ -133,10 +133,10 @@ def test_only_the_whole_suite_runs_a_slow_program(project):
 
 def test_only_a_selection_over_the_budget_leaves_programs_out_and_says_so(project):
     costs = "0\tprepare/dev\n0\tsim/compiled\n0\tsim/first\n{}\tsim/second\n"
-    project.write("tests/ci-costs.tsv", costs.format(3001))
+    project.write("tests/ci-costs.tsv", costs.format(3121))
     assert project.ran("changed", "src/pool") == ["first"]
     assert "Run ./dev test all before you merge it. Not run: sim/second." in " ".join(project.said.split())
-    project.write("tests/ci-costs.tsv", costs.format(3000))
+    project.write("tests/ci-costs.tsv", costs.format(3120))
     assert "sim/second" in project.selected("src/pool")
 
 
