@@ -114,6 +114,9 @@ def test_a_migration_that_runs_again_waits_for_the_port(bed):
 def test_a_dependency_that_fails_during_the_wait_blocks_nothing(bed):
     bed.cli("up", "-d", *write(bed, "crash", {"expose": [8000], "command": GATED, "restart": "no"}))
     assert_waits(bed, "crash")
+    # `why` reports the wait before the planner has begun it. Once a later service runs, the planner has caught up.
+    bed.up("later", {"services": {"web": IDLE | {"image": bed.image}}}, "-d")
+    until("the later service", lambda: bed.copies("later-web"))
     bed.shell("crash-db", "echo exit 1 >/tmp/new; mv /tmp/new /tmp/go", status=None)
     until("the dependent service starts", lambda: bed.copies("crash-web"))
 
