@@ -119,6 +119,35 @@ def test_one_command_starts_it_without_the_paths_below_the_mount_point(site):
     assert CHANGED not in site.alarms()
 
 
+@pytest.mark.parametrize("change", ["update", "rollback"])
+def test_the_same_command_releases_a_replacement_while_its_old_copy_runs(site, change):
+    disk = Disk(site.home / "mnt")
+
+    def write(word):
+        volumes = [f"{disk.point}/db:/data", f"{disk.point}/log:/log"]
+        site.write({"db": {**ALONE, "sh": f"echo {word} >>/data/rows", "volumes": volumes, "restart": "always"}})
+
+    for count, word in enumerate(["first", "second"], 1):
+        write(word)
+        site.up("-p", site.name)
+        site.rows_await(disk.files / "db", count)
+    disk.unmount()
+    write("third")
+    if change == "update":
+        assert "is not mounted" in site.text("up", "-p", site.name, status=1)
+    else:
+        site.text("rollback", "-d", site.db)
+        site.explains(site.db, "is not mounted")
+    assert site.copies(site.db) and not os.listdir(disk.point)
+    site.text("agent", "accept-mount", "a1", disk.point)
+    if change == "update":
+        site.text("up", "-p", site.name)
+    site.rows_await(disk.point / "db", 1)
+    shutil.rmtree(disk.point / "db")  # The command does not cover a later loss.
+    write("fourth")
+    assert "is missing on this agent" in site.text("up", "-p", site.name, status=1)
+
+
 def test_every_kind_of_task_waits(site):
     disk = Disk(site.home / "mnt")
     site.deploy(f"{disk.point}:/data")

@@ -132,8 +132,8 @@ static void mount_accept_handle(struct agent_api *a, const struct http_request *
         http_reply_text(
             request->exchange, 404,
             "No task on this agent has used a mount point at that path: use the path that conclave status shows");
-    } else if (mount_record_save(work_fd, point, mount_table_has(point) ? MOUNT_UNIDENTIFIED : MOUNT_ACCEPTED, &err) !=
-               0) {
+    } else if (mount_record_save(work_fd, point, mount_table_has(point) ? MOUNT_UNIDENTIFIED : MOUNT_ACCEPTED, &err) ||
+               mount_paths_release(work_fd, point, &err)) {
         http_reply_text(request->exchange, 500, err.text);
     } else {
         mount_note_remove(work_fd, point, MOUNT_NOTE_CHANGED);

@@ -3,6 +3,7 @@
  * agent raises the alarms (agent/mount_watch.h). KEY is a hash of the mount point.
  *
  *   meta/mounts/KEY             the identity of its file system, or one of the two words below
+ *   meta/mounts/rejected        the latest host paths that failed a start check because their disk was missing
  *   meta/mounts/notes/KEY.KIND  the mount point, if a task has found a problem there
  *
  * A note counts while a task holds the lock of its name in CACHE_LOCKS. The shim keeps that file open, so the lock ends
@@ -44,6 +45,13 @@ bool mount_path_ascend(char *path);
 bool mount_record_load(int work_fd, const char *point, char ret[MOUNT_RECORD_BYTES]);
 /* The record is on disk when this returns 0. */
 int mount_record_save(int work_fd, const char *point, const char *text, struct err *err);
+
+/* A start check cannot wait for its disk as a task does, so it leaves the host path here. When an operator accepts the
+ * mount point, its rejected paths are released: each may be created until the first task has mounted it. */
+void mount_path_reject(int work_fd, const char *point, const char *path);
+int mount_paths_release(int work_fd, const char *point, struct err *err);
+bool mount_path_is_released(int work_fd, const char *path);
+void mount_path_forget(int work_fd, const char *path);
 
 /* For the preparer: creates and locks the note. Returns its descriptor, or -1. */
 int mount_note_open(int work_fd, const char *point, const char *kind);

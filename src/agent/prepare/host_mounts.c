@@ -96,7 +96,8 @@ int host_mounts_await(struct job *job, struct err *err) {
             job->step = text_of("mount the volume %.150s", r->volumes[i].target);
             rc = mount_guard_await(job, point, &accepted, err);
         }
-        if (rc == 0 && accepted && is_missing(path)) rc = directory_make(job, path, err);
+        if (rc || r->volumes[i].kind != VOLUME_HOST || !is_missing(path)) continue;
+        if (accepted || mount_guard_released(job, path)) rc = directory_make(job, path, err);
     }
     return rc;
 }
@@ -115,11 +116,21 @@ int host_mount_open(const struct job *job, const char *path, struct err *err) {
     return rc ? rc : host_path_open(job, path, err);
 }
 
-int host_mount_check(const struct job *job, const struct container_volume *v, struct err *err) {
-    const char *rest, *path = v->source;
-    int rc = starts_without_disk(job, v) ? 0 : mount_guard_check(job, path, err);
-    if (rc) return rc;
-    bool creates = would_create(job, path);
+/* All paths are examined, so that one accept-mount releases them all. */
+int host_mounts_check_disks(struct job *job, struct err *err) {
+    const struct container_request *r = &job->request;
+    int rc = 0;
+    for (const struct container_volume *v = r->volumes; v < r->volumes + r->volume_n; v++) {
+        if (v->kind != VOLUME_HOST || starts_without_disk(job, v) || !mount_guard_check(job, v->source, err)) continue;
+        job->step = text_of("mount the volume %.150s", v->target);
+        rc = err->code;
+    }
+    return rc;
+}
+
+int host_mount_check(const struct job *job, const char *path, struct err *err) {
+    const char *rest;
+    bool creates = would_create(job, path) || (is_missing(path) && mount_guard_released(job, path));
     if (creates && parent_open(job, path, &rest) >= 0) return 0;
     int fd = creates ? host_path_open(job, path, err) : host_mount_open(job, path, err);
     return fd < 0 ? fd : 0;

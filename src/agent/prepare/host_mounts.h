@@ -11,8 +11,10 @@
 int host_mounts_await(struct job *job, struct err *err);
 /* Like host_path_open, but it first makes a missing directory if the task asks for that and may mount it. */
 int host_mount_open(const struct job *job, const char *path, struct err *err);
-/* Returns the error that host_mount_open is certain to return, or 0. It creates nothing. */
-int host_mount_check(const struct job *job, const struct container_volume *v, struct err *err);
+/* Returns an error if host_mounts_await would wait. */
+int host_mounts_check_disks(struct job *job, struct err *err);
+/* Returns the error that host_mount_open is certain to return after host_mounts_await, or 0. It creates nothing. */
+int host_mount_check(const struct job *job, const char *path, struct err *err);
 /* Records the mount points, and leaves PREPARER_HOST_PATHS for the agent, if the task has the label. */
 int host_mounts_report(const struct job *job, struct err *err);
 

@@ -130,7 +130,18 @@ const char *mount_guard_missing(const struct job *job, const char *path) {
 
 int mount_guard_check(const struct job *job, const char *path, struct err *err) {
     const char *point = mount_guard_missing(job, path);
-    return point ? err_set(err, ERR_NOT_FOUND, MISSING_TEXT, point) : 0;
+    if (!point) return 0;
+    int work_fd = work_open(job);
+    mount_path_reject(work_fd, point, path);
+    (void)close(work_fd);
+    return err_set(err, ERR_NOT_FOUND, MISSING_TEXT, point);
+}
+
+bool mount_guard_released(const struct job *job, const char *path) {
+    int work_fd = work_open(job);
+    bool released = mount_path_is_released(work_fd, path);
+    (void)close(work_fd);
+    return released;
 }
 
 static bool is_removed(int fd) {
@@ -206,6 +217,7 @@ void mount_guard_record(const struct job *job, const char *path) {
     const char *real = guarded_path(job, path);
     if (!real) return;
     int work_fd = work_open(job), note = -1;
+    mount_path_forget(work_fd, path);
     bool is_bare = unmounted_find(work_fd, real, point);
     if ((is_bare || !identity_matches(work_fd, point)) && job->order->guards_mounts)
         note = mount_note_open(work_fd, point, is_bare ? MOUNT_NOTE_BARE : MOUNT_NOTE_CHANGED);

@@ -10,8 +10,10 @@
 
 /* Returns the mount point of the host path's disk if that is missing, or NULL. */
 const char *mount_guard_missing(const struct job *job, const char *path);
-/* Returns ERR_NOT_FOUND if the disk of the host path is missing. */
+/* For a start check: returns ERR_NOT_FOUND if the disk of the host path is missing, and remembers the path. */
 int mount_guard_check(const struct job *job, const char *path, struct err *err);
+/* Whether an operator has accepted the loss of the disk since that error, and no task has mounted the path yet. */
+bool mount_guard_released(const struct job *job, const char *path);
 /* Waits until the mount point is mounted, or an operator accepts its loss. */
 int mount_guard_await(const struct job *job, const char *point, bool *ret_accepted, struct err *err);
 /* Records the mount point of a host path on a local file system, and notes if its file system has changed. */

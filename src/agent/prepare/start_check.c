@@ -176,7 +176,7 @@ static int host_source_check(const struct job *job, const struct task_root *root
     struct stat st;
     bool exists = stat(v->source, &st) == 0;
     if (!exists && may_be_created(&job->request, v)) return 0;
-    int rc = v->kind == VOLUME_HOST ? host_mount_check(job, v, err) : host_path_open(job, v->source, err);
+    int rc = v->kind == VOLUME_HOST ? host_mount_check(job, v->source, err) : host_path_open(job, v->source, err);
     return rc < 0 ? rc : mount_point_check(job, root, v, !exists || S_ISDIR(st.st_mode), err);
 }
 
@@ -207,6 +207,7 @@ int start_check_root(struct job *job, const struct task_root *root, struct err *
 
 int start_check_host(struct job *job, const struct task_root *root, struct err *err) {
     const struct container_request *r = &job->request;
+    if (host_mounts_check_disks(job, err)) return err->code;
     for (const struct container_volume *v = r->volumes; v < r->volumes + r->volume_n; v++) {
         job->step = text_of("mount the %s %.150s", v->kind == VOLUME_DEVICE ? "device" : "volume", v->target);
         if ((v->kind == VOLUME_HOST || v->kind == VOLUME_DEVICE) && host_source_check(job, root, v, err))
