@@ -114,11 +114,32 @@ def test_a_migration_that_runs_again_waits_for_the_port(bed):
 def test_a_dependency_that_fails_during_the_wait_blocks_nothing(bed):
     bed.cli("up", "-d", *write(bed, "crash", {"expose": [8000], "command": GATED, "restart": "no"}))
     assert_waits(bed, "crash")
-    # `why` reports the wait before the planner has begun it. Once a later service runs, the planner has caught up.
-    bed.up("later", {"services": {"web": IDLE | {"image": bed.image}}}, "-d")
-    until("the later service", lambda: bed.copies("later-web"))
     bed.shell("crash-db", "echo exit 1 >/tmp/new; mv /tmp/new /tmp/go", status=None)
     until("the dependent service starts", lambda: bed.copies("crash-web"))
+
+
+def test_a_dependency_that_exits_at_once_blocks_only_what_it_never_satisfied(bed):
+    base = IDLE | {"image": bed.image}
+    brief = base | {"expose": [8000], "command": "false", "restart": "no"}
+
+    def after(*names):
+        return base | {"depends_on": {name: {"condition": "service_healthy"} for name in names}}
+
+    def tasks(name):
+        return [copy for copy in bed.view(f"brief-{name}").get("copies", []) if "task" in copy]
+
+    gated = {"healthcheck": {"test": ["CMD", "test", "-e", "/tmp/go"], "interval": "100ms", "retries": 1000}}
+    services = {f"db{n}": brief for n in range(3)} | {f"web{n}": after(f"db{n}") for n in range(3)}
+    services |= {"checked": brief | gated, "slow": base | gated, "control": after("slow")}
+    services |= {"unhealthy": after("checked"), "both": after("db0", "slow")}
+    bed.up("brief", {"services": services}, "-d")
+    until("the dependent services start", lambda: all(bed.copies(f"brief-web{n}") for n in range(3)))
+    bed.cli("update", "-d", "brief-web0", "--env", "AFTER_THE_FAILURE=1")
+    until("the slow dependency runs", lambda: [one for one in tasks("slow") if one["state"] == "TASK_RUNNING"])
+    bed.cli("task", "exec", tasks("slow")[0]["task"], "--", "touch", "/tmp/go")
+    until("the service that needs only the slow one", lambda: bed.copies("brief-control"))
+    assert not tasks("unhealthy") and not tasks("both")
+    assert [copy["version"] for copy in tasks("web0")] == [1]
 
 
 def test_a_health_check_or_the_lack_of_ports_means_no_wait(bed):

@@ -55,8 +55,12 @@ void port_check_begin(struct instance *task, int work_fd) {
     check->report.numbers[PORT_UNOPENED] = first;
 }
 
-const struct port_report *port_check_report(const struct instance *task) {
-    return &task->listening.report;
+struct port_report port_check_report(const struct instance *task, uint32_t state) {
+    const struct port_report *report = &task->listening.report;
+    if (state == TASK_RUNNING) return *report;
+    bool has_exited = state == TASK_FAILED || state == TASK_FINISHED;
+    if (!has_exited || task->listening.exposure != EXPOSED_WATCHED) return (struct port_report){0};
+    return (struct port_report){.numbers[PORT_UNOPENED] = report->numbers[PORT_UNOPENED]};
 }
 
 bool port_check_take_change(struct instance *task) {

@@ -13,7 +13,8 @@ void port_check_expose(struct instance *task, const uint32_t *ports, size_t coun
 void port_check_begin(struct instance *task, int work_fd);
 /* Runs the check if it is due. Returns whether it ran. */
 bool port_check_run(struct instance *task, int work_fd, uint64_t now_ms);
-const struct port_report *port_check_report(const struct instance *task);
+/* Returns the report for a status with this state. A copy that has exited keeps only PORT_UNOPENED. */
+struct port_report port_check_report(const struct instance *task, uint32_t state);
 /* Returns true once after each change of the report. */
 bool port_check_take_change(struct instance *task);
 

@@ -159,6 +159,7 @@ static int status_of(const struct reporter *r, struct instance *task, const stru
     bool has_end = task->workload.batch && task_state_terminal(update->state) &&
                    task_end_print(r->options.store->work_fd, task, update->state == TASK_FINISHED, &end) == 0;
     if (update->state == TASK_RUNNING) port_check_begin(task, r->options.store->work_fd);
+    const struct port_report port_report = port_check_report(task, update->state);
     const struct status_facts facts = {.agent_id = r->options.store->agent_id,
                                        .ip = address_of(r, task, address, sizeof address),
                                        .digest = digest_of(r, task, digest, sizeof digest),
@@ -167,7 +168,7 @@ static int status_of(const struct reporter *r, struct instance *task, const stru
                                        .host_paths = host_paths_of(r, task, paths, sizeof paths),
                                        .image_check = update->health == HEALTH_GOOD && health && health->uses_image,
                                        .setup_step = update->state == TASK_FINISHED && step_check_passed(task),
-                                       .port_report = update->state == TASK_RUNNING ? port_check_report(task) : NULL,
+                                       .port_report = &port_report,
                                        .wall_ms = clock_wall_ms(),
                                        .check = checkups_check(task),
                                        .pid = task->workload.pid,

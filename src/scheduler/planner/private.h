@@ -114,6 +114,7 @@ struct service_note {
     struct room_request room;
     struct volume_launch volume_launch;
     uint64_t port_wait_version, port_wait_ms; /* port_wait.c: the version that waits, and since when */
+    uint64_t unmet_version;                   /* port_wait.c: a dependency failed before all its conditions were met */
     uint64_t handover_ms;                     /* when handover_holds last searched */
     bool hands_over;                          /* its result */
 

@@ -448,7 +448,9 @@ static void release_plan(const struct visit *v) {
     const struct version *wanted = state_version(v->state, service->version);
     if (service->stopped || v->note->commands > 0 || !version_held(wanted)) return;
     bool met = order_wait(v->state, wanted).state == ORDER_MET;
-    if (met ? port_wait_holds(v->planner, v->note, service) : !port_wait_is_over(v->planner, v->note, service)) return;
+    if (met && port_wait_holds(v->planner, v->note, service)) return;
+    if (!met && !port_wait_is_over(v->planner, v->note, service) && !port_wait_was_missed(v->planner, v->note, service))
+        return;
     (void)planner_propose(v->planner, v->note,
                           COMMAND(service_put, .name = service->name, .spec = wanted->parsed, .has_no_deps = true,
                                   .no_deps = true, .has_if_revision = true, .if_revision = service->revision),
