@@ -84,15 +84,18 @@ def test_a_stale_revision_does_not_match_a_recreated_service(site):
     assert send(host, "DELETE services/again?if_revision=1")[0] == 412
 
 
-def test_a_stale_revision_does_not_match_a_recreated_stack(site):
-    site.bash("conclave up -d -p shop; conclave down -p shop --purge; conclave up -d -p shop")
-    stale = {"if_revision": 1, "to": 1, "dry_run": True}
-    host = site.leading().host
-    assert send(host, "POST stacks/shop/rollback", stale)[0] == 412
-    revision = send(host, "GET stacks/shop/history")[1]["revisions"][0]
-    assert revision["revision"] == 1 and send(host, "POST stacks/shop/rollback", stale)[0] == 200
-    assert send(host, "POST stacks/shop/rollback", stale | {"if_id": revision["id"]})[0] == 200
-    assert send(host, "POST stacks/shop/rollback", stale | {"if_id": revision["id"] - 1})[0] == 412
+@pytest.mark.parametrize("stack", ["leader", "follower"])
+def test_a_stale_revision_does_not_match_a_recreated_stack(site, stack):
+    site.bash(f"conclave up -d -p {stack}; conclave down -p {stack} --purge; conclave up -d -p {stack}")
+    stale, rollback = {"if_revision": 1, "to": 1, "dry_run": True}, f"POST stacks/{stack}/rollback"
+    leader = site.leading()
+    host = next(master.host for master in site.masters if (master is leader) == (stack == "leader"))
+    site.bash(f"CONCLAVE_MASTERS={host} conclave stack history {stack}")
+    assert send(host, rollback, stale)[0] == 412
+    revision = send(host, f"GET stacks/{stack}/history")[1]["revisions"][0]
+    assert revision["revision"] == 1 and send(host, rollback, stale)[0] == 200
+    assert send(host, rollback, stale | {"if_id": revision["id"]})[0] == 200
+    assert send(host, rollback, stale | {"if_id": revision["id"] - 1})[0] == 412
 
 
 def test_below_level_5_keys_are_ignored_and_the_cli_does_not_resend(tmp_path):

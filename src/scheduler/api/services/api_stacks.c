@@ -7,7 +7,9 @@
 #include "conclave/stacks.pb-c.h"
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
+#include "scheduler/api/relay.h"
 #include "scheduler/api/services/service_writes.h"
+#include "scheduler/api/services/shown_revisions.h"
 #include "scheduler/api/services/stack_calls.h"
 #include "scheduler/state/sight.h"
 
@@ -53,8 +55,20 @@ static void stack_serve(const struct call *call,
         serve(call, stack);
 }
 
-void serve_get_stack_history(struct call *call) {
+static void history_serve_locally(struct call *call) {
     stack_serve(call, stack_history_serve);
+}
+
+static void history_serve(const struct call *call, const struct stack_record *stack) {
+    struct call relayed = *call;
+    if (latest_revision_is_tracked(call, stack, SHOWN_IN_HISTORY))
+        relay_read(&relayed, history_serve_locally);
+    else
+        stack_history_serve(call, stack);
+}
+
+void serve_get_stack_history(struct call *call) {
+    stack_serve(call, history_serve);
 }
 
 void serve_purge_stack(struct call *call) {

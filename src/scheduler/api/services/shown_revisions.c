@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "scheduler/api/relay.h"
 #include "scheduler/state/requests/retired_names.h"
+#include "scheduler/state/services/stack_change.h"
 
 #define SHOWN_MAX 4096
 
@@ -22,7 +22,9 @@ void shown_revisions_free(struct shown_revisions *shown) {
     free(shown);
 }
 
+/* Lower levels never repeat a number, and their older masters would not relay a read of the history. */
 static bool number_was_used(const struct call *call, const struct stack_record *stack) {
+    if (state_config(call->lead->state)->level < RENUMBERING_LEVEL) return false;
     const struct object_name name = {RECORD_RETIRED_STACK, stack->role, stack->name};
     return stack_latest(stack)->ordinal <= retired_revision(call->lead->state, name);
 }
@@ -33,10 +35,13 @@ static uint64_t key_of(const struct call *call, const struct stack_record *stack
 }
 
 /* The CLI's `up` reads the history while it waits, so such a read is no evidence that the user has seen the number. */
+bool latest_revision_is_tracked(const struct call *call, const struct stack_record *stack, enum revision_view view) {
+    return number_was_used(call, stack) && (view != SHOWN_IN_HISTORY || !call_is_from_cli(call));
+}
+
 void latest_revision_show(const struct call *call, const struct stack_record *stack, enum revision_view view) {
-    if (view == SHOWN_IN_HISTORY && call_is_from_cli(call)) return;
     uint64_t key = key_of(call, stack, view);
-    if (number_was_used(call, stack)) call->modules->shown_revisions->keys[key % SHOWN_MAX] = key;
+    if (latest_revision_is_tracked(call, stack, view)) call->modules->shown_revisions->keys[key % SHOWN_MAX] = key;
 }
 
 static bool was_shown(const struct call *call, const struct stack_record *stack, enum revision_view view) {
@@ -44,10 +49,8 @@ static bool was_shown(const struct call *call, const struct stack_record *stack,
     return call->modules->shown_revisions->keys[key % SHOWN_MAX] == key;
 }
 
-/* The CLI always asks for a plan before a rollback. Another client whose request was forwarded has read the history
- * from a master that the leader cannot ask. */
+/* The CLI always asks for a plan before a rollback. */
 bool latest_revision_is_ambiguous(const struct call *call, const struct stack_record *stack) {
     if (!number_was_used(call, stack) || was_shown(call, stack, SHOWN_IN_PLAN)) return false;
-    if (call_is_from_cli(call)) return true;
-    return !relay_brought(call->request) && !was_shown(call, stack, SHOWN_IN_HISTORY);
+    return call_is_from_cli(call) || !was_shown(call, stack, SHOWN_IN_HISTORY);
 }

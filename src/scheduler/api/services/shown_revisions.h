@@ -15,6 +15,8 @@ enum revision_view { SHOWN_IN_HISTORY, SHOWN_IN_PLAN };
 struct shown_revisions *shown_revisions_new(void); /* NULL: out of memory */
 void shown_revisions_free(struct shown_revisions *shown);
 
+/* Whether the leader records this response. Another master must then relay the call. */
+bool latest_revision_is_tracked(const struct call *call, const struct stack_record *stack, enum revision_view view);
 /* Records that the response to this call contains the number of the stack's latest revision. */
 void latest_revision_show(const struct call *call, const struct stack_record *stack, enum revision_view view);
 /* Whether a caller who names the number of the latest revision may mean a revision of a deleted history. */
