@@ -3,13 +3,16 @@
 
 The cluster starts at feature level 5, because the rules must not depend on the newest level."""
 
+import json
 import os
 import re
+import ssl
 
 import pytest
 from backup_targets import Directory, fast_restic
-from cluster import TOP
+from cluster import TOP, Endpoint, request
 from images import tool
+from lossy_proxy import Proxy
 from marks import needs_root
 from testbed import ANY, Namespaces, Testbed, isolate, until
 
@@ -21,9 +24,12 @@ USERS = {
     "carol": "run red in images",
     "bob": "run blue as nobody",
     "dave": "run * as nobody",
+    "erin": "run * in images",
     "second": "admin",
     "viewer": "view",
 }
+CERTIFICATES = "proxy_certificates"
+AUDIT_ENTRIES = 1000
 NOWHERE = {"deploy": {"placement": {"constraints": ["node.hostname == none"]}}}
 SLEEPER = {"command": ["sleep", "600"], "user": "nobody", "x-drain": "0s"}
 IDLE = SLEEPER | NOWHERE
@@ -98,6 +104,32 @@ def deploy_hook(bed, user, role=""):
     deploy(bed, user, "floating-ip", {"keepalived": service}, role, secrets={"hook": {"file": "hook"}})
 
 
+def push(bed, user, name, **options):
+    archive = bed.where / "image.tar"
+    if not archive.exists():
+        tool("skopeo", "copy", "-q", bed.image, f"docker-archive:{archive}:entry:1")
+    return bed.text("image", "push", archive, name, user=user, **options)
+
+
+def certificates(bed):
+    return next((row for row in bed.get("volumes").get("volumes", []) if row["name"] == CERTIFICATES), None)
+
+
+def purge_certificates(bed):
+    bed.cli("volume", "rm", "--purge", CERTIFICATES)
+    until("no volume", lambda: not certificates(bed))
+
+
+def remove_proxy(bed):
+    bed.cli("down", "-p", "proxy", "--role", "*")
+    until("no proxy", lambda: PROXY not in {row["name"] for row in bed.get("services")["services"]})
+
+
+def mount_certificates(bed, user, mode="rw", **options):
+    service = CONTAINER | {"volumes": [f"{CERTIFICATES}:/acme:{mode}"]}
+    return bed.api("PUT", "services/dumper", service, user=user, **options)
+
+
 def warnings(bed, code):
     return [warning for warning in bed.get("status").get("warnings", []) if warning["code"] == code]
 
@@ -125,15 +157,24 @@ def test_a_confined_users_stack_is_not_the_proxy(bed, drained):
 
 
 def test_a_tenant_cannot_replace_the_image_of_a_service_that_serves_all_roles(bed):
-    archive = bed.where / "image.tar"
-    tool("skopeo", "copy", "-q", bed.image, f"docker-archive:{archive}:entry:1")
     for name in "entry:1", "app:1":
-        bed.cli("image", "push", archive, name)
+        push(bed, "admin", name)
     entry = {"image": "images.conclave/entry:1", "x-all-networks": True} | NOWHERE
     deploy(bed, "admin", "edge", {"entry": entry, "app": {"image": "images.conclave/app:1"} | NOWHERE})
-    assert "edge-entry runs it for all roles" in bed.text("image", "push", archive, "entry:1", user="dave", status=1)
+    assert "edge-entry runs it for all roles" in push(bed, "dave", "entry:1", status=1)
     for user, name in ("dave", "entry:2"), ("dave", "app:1"), ("second", "entry:1"):
-        bed.cli("image", "push", archive, name, user=user)
+        push(bed, user, name)
+
+
+def test_the_proxy_does_not_run_a_tenants_image(bed, drained):
+    image = "images.conclave/traefik:3"
+    push(bed, "dave", "traefik:3")
+    refused(bed, "dave", "--image", image)
+    proxy_up(bed)
+    refused(bed, "dave", "--image", image)
+    push(bed, "second", "traefik:3")
+    proxy_up(bed, "--image", image)
+    assert stored(bed, PROXY)["image"] == image
 
 
 def test_a_removed_tenant_is_not_trusted(bed, drained):
@@ -168,21 +209,47 @@ def test_the_proxy_reuses_only_its_own_volume(bed):
         until("the volume", lambda: bed.get("volumes").get("volumes"))
         bed.down(stack, "--role", "*", user=user)
 
-    def purge_volume():
-        bed.cli("volume", "rm", "--purge", "proxy_certificates")
-        until("no volume", lambda: not bed.get("volumes").get("volumes"))
-
-    bed.user("erin", "run * in images")
     leave_volume("erin", "proxy")
     refused(bed, "erin")
-    purge_volume()
+    purge_certificates(bed)
     leave_volume("second", "proxy")
     proxy_up(bed, "--image", CONTAINER["image"])
     bed.cli("down", "-p", "proxy", "--role", "*")
-    purge_volume()
+    purge_certificates(bed)
     leave_volume("erin", "other")
     refused(bed, "dave")  # The volume has no author, and he is the first user who may have created it.
-    purge_volume()
+    purge_certificates(bed)
+
+
+def assert_tenant_cannot_change_certificates(bed):
+    volume = certificates(bed)
+    number, query = volume["number"], f"name={CERTIFICATES}&role=*&agent={volume['agent_id']}"
+    assert b"serves all roles" in mount_certificates(bed, "erin", status=403).body
+    for method, path, body in (
+        ("DELETE", f"volumes/{number}", {}),
+        ("POST", f"volumes/archive?{query}", {}),
+        ("POST", "volume-snapshots", {"volumes": [number]}),
+        ("POST", "volume-protections?role=*", {"protections": [{"volume": CERTIFICATES, "enabled": False}]}),
+    ):
+        assert b"serves all roles" in bed.api(method, path, body, user="erin", status=403).body, path
+
+
+def test_a_tenant_can_read_the_volume_of_the_proxy_but_not_change_it(bed):
+    proxy_up(bed, "--image", CONTAINER["image"])
+    until("the volume", lambda: certificates(bed))
+    assert_tenant_cannot_change_certificates(bed)
+    mount_certificates(bed, "erin", "ro", status=200)
+    remove_proxy(bed)
+    bed.api("DELETE", "services/dumper", {})
+    until("no services", lambda: not bed.get("services")["services"])
+    purge_certificates(bed)
+
+
+def test_the_proxy_does_not_share_its_volume_with_a_tenants_waiting_service(bed, drained):
+    mount_certificates(bed, "erin", status=200)
+    refused(bed, "erin")
+    mount_certificates(bed, "erin", "ro", status=200)
+    proxy_up(bed)
 
 
 def test_a_tenant_cannot_stage_a_secret_for_a_service_that_it_cannot_change(bed, drained):
@@ -344,3 +411,64 @@ def test_each_stack_keeps_its_own_result_until_backups_are_disabled(bed):
     until("the warning ends with its stack", lambda: not warnings(bed, "BACKUP_TEST_FAILED"))
     bed.cli("backup", "disable", "--yes")
     assert b"\nconclave_backup_test_failed " not in bed.api("GET", "/metrics/services").body
+
+
+# ---- recorded authors, from feature level 6 ----
+
+
+class BeforeFirstChange(Proxy):
+    """Calls `meanwhile` before it passes on a client's first change."""
+
+    def __init__(self, bed, meanwhile):
+        self.upstream, self.pending = bed.leader(), [meanwhile]
+        flags, context = bed.cluster.certificates.master(1), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(flags[flags.index("--tls-cert") + 1], flags[flags.index("--tls-key") + 1])
+        super().__init__(context)
+
+    def leader(self):
+        return Endpoint(self.upstream, self.upstream.context)
+
+    def change(self, method, target, body, headers):
+        if self.pending:
+            self.pending.pop()()
+        return request(self.leader(), method, target, body, headers)
+
+
+def test_a_secret_that_changes_during_proxy_up_is_not_adopted(bed, drained):
+    bed.cli("secret", "set", "proxy-token", stdin=bed.tokens["viewer"])
+    with BeforeFirstChange(bed, lambda: bed.cli("secret", "set", "proxy-token", stdin="mine", user="dave")) as proxy:
+        assert "'dave'" in proxy_up(bed, status=1, CONCLAVE_MASTERS=proxy.address)
+        proxy.shutdown()
+    until("no proxy", lambda: not bed.get("services")["services"])
+
+
+def test_authors_outlast_the_audit_log_and_their_users(bed):
+    bed.user("leaver", "admin")
+    bed.user("squatter", "run * in images")
+    push(bed, "squatter", "traefik:4")
+    proxy_up(bed, "--image", CONTAINER["image"], user="leaver")
+    until("the volume", lambda: certificates(bed))
+    remove_proxy(bed)
+    assert_tenant_cannot_change_certificates(bed)
+    for name in "leaver", "squatter":
+        bed.cli("user", "rm", name)
+    leader = bed.leader()
+    for number in range(AUDIT_ENTRIES):
+        assert request(leader, "PUT", "/conclave/v1/secrets/noise", json.dumps({"text": str(number)}).encode())[0] == 200
+    assert {entry["action"] for entry in bed.get("audit")["entries"]} == {"secret_set"}
+    refused(bed, "squatter", "--image", "images.conclave/traefik:4")
+    proxy_up(bed, "--image", CONTAINER["image"])
+    remove_proxy(bed)
+    purge_certificates(bed)
+
+
+def test_a_volume_that_a_former_tenant_may_have_left_is_not_adopted(bed):
+    writer = {"image": CONTAINER["image"], "volumes": ["certificates:/acme"]}
+    deploy(bed, "erin", "other", {"writer": writer}, volumes={"certificates": {"name": CERTIFICATES}})
+    until("the volume", lambda: certificates(bed))
+    bed.down("other", "--role", "*", user="erin")
+    bed.cli("user", "rm", "erin")
+    bed.cli("user", "revoke", "dave", "run *")
+    assert "may come from a former user" in proxy_up(bed, status=1)
+    purge_certificates(bed)
+    proxy_up(bed)

@@ -26,11 +26,13 @@ static struct made random_set(struct draw *draw, const struct state *state) {
     uint8_t bytes[SECRET_SEAL_BYTES + 4] = {1, (uint8_t)below(draw, 9)};
     char *name = ONE_OF(secret_names);
     bool again = state_config(state)->level >= SECRET_AGAIN_LEVEL && below(draw, 6) == 0;
-    return MAKE(secret_set, .has_again = again, .again = again, .role = (char *)(below(draw, 8) ? "*" : "a/b"),
-                .name = name, .version = version_of(state, name) + ((below(draw, 8) != 0) != again),
-                .kind = ONE_OF(kinds), .key_id = {below(draw, 16) ? 16 : 3, bytes},
-                .sealed = {sizeof bytes - below(draw, 6), bytes}, .has_of_file = true, .of_file = below(draw, 2),
-                .has_update = true, .update = below(draw, 2));
+    const struct command *set = COMMAND(
+        secret_set, .has_again = again, .again = again, .role = (char *)(below(draw, 8) ? "*" : "a/b"), .name = name,
+        .version = version_of(state, name) + ((below(draw, 8) != 0) != again), .kind = ONE_OF(kinds),
+        .key_id = {below(draw, 16) ? 16 : 3, bytes}, .sealed = {sizeof bytes - below(draw, 6), bytes},
+        .has_of_file = true, .of_file = below(draw, 2), .has_update = true, .update = below(draw, 2));
+    set->message->principal = (char *)(bytes[1] % 2 ? "ada" : "local:root");
+    return make_packed(set->message);
 }
 
 /* "web" may wait for the other two, and "job" for "db". */

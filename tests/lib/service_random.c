@@ -227,7 +227,7 @@ static struct made signed_by(const char *principal, const struct command *comman
 }
 
 static struct made random_principal(struct draw *draw, const struct state *state) {
-    static const char *const who[] = {"ada", "bob", "a b"}, *const rights[] = {"admin", "view a", "run a as x,y",
+    static const char *const who[] = {"ada", "bob", "a b"}, *const rights[] = {"admin", "view a", "run * as x,y",
                                                                                "run a", "fly"};
     Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
     char *name = ONE_OF(who), *right = ONE_OF(rights);
@@ -260,8 +260,9 @@ static struct made random_image(struct draw *draw, const struct state *state) {
     uint64_t number = image ? image->number + below(draw, 3) : 0;
     digest[sizeof digest - 2] = "01x"[below(draw, 3)];
     if (!image || below(draw, 3) == 0)
-        return MAKE(image_put, .role = (char *)(below(draw, 2) ? "*" : "shop"), .name = (char *)"app:latest",
-                    .digest = digest, .bytes = 1);
+        return signed_by(number % 2 ? "ada" : "local:root",
+                         COMMAND(image_put, .role = (char *)(below(draw, 2) ? "*" : "shop"),
+                                 .name = (char *)"app:latest", .digest = digest, .bytes = 1));
     if (below(draw, 2)) return MAKE(image_use, .image = number, .used = below(draw, 3) == 0);
     if (state_config(state)->level >= IMAGE_LIMITS_LEVEL && number % 2)
         return MAKE(image_remove, .image = number, .has_force = true, .force = true);

@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Checks who is behind the services, secrets and volumes that have the names of the built-in stacks. It uses only what
- * all releases of the masters report. See services/spec/authority.h for the rule. */
+ * Checks who is behind the services, secrets, images and volumes that the built-in stacks would use. See
+ * services/spec/authority.h for the rule. Masters record the authors from feature level 6. For older objects, they are
+ * inferred from the audit log and from histories. */
 #include <string.h>
 
+#include "cli/image/push.h"
 #include "cli/proxy/proxy.h"
 #include "cli/service/secret_client.h"
 #include "cli/service/stack_client.h"
 #include "cli/service/volume_find.h"
 #include "services/spec/authority.h"
-#include "wire/rights.h"
+#include "services/spec/spec_one_off.h"
+#include "wire/pushed_image.h"
 
 typedef Conclave__Admin__Principal User;
 
@@ -30,8 +33,8 @@ static bool users_read(struct owner_check *o) {
 static int refuse(const struct owner_check *o, const struct object *object, const char *how, const char *user) {
     return err_set(
         &o->client->err, ERR_EXISTS,
-        "%s %.40s %s user '%.40s' (role %.24s), who has no admin, root or host permission; remove it, or pass "
-        "--adopt to trust it",
+        "%s %.40s %s user '%.40s' (role %.24s), who has no admin, root or host permission; review it, then remove "
+        "it or pass --adopt",
         object->kind, object->name, how, user, object->role);
 }
 
@@ -45,24 +48,44 @@ static int author_check(const struct owner_check *o, const struct object *object
     return refuse(o, object, "comes from the removed", author);
 }
 
-static bool is_tenant_of(const User *user, const char *role) {
-    struct caller caller;
-    caller_init(&caller, user->name, user->rights);
-    return caller_runs(&caller, role, NULL) && !rights_are_privileged(user->rights, role);
+/* Returns a user who is a tenant of the role and existed at `wall_ms`, or NULL. */
+static const User *tenant_find(const struct owner_check *o, const char *role, uint64_t wall_ms) {
+    for (size_t i = 0; i < o->users->n_principals; i++) {
+        const User *user = o->users->principals[i];
+        if (user->created_wall_ms <= wall_ms && rights_make_tenant(user->rights, role)) return user;
+    }
+    return NULL;
 }
 
 /* A tenant can push its name out of every history, so a missing author counts only if no tenant can have been it. */
 static int unknown_author_check(const struct owner_check *o, const struct object *object) {
-    for (size_t i = 0; i < o->users->n_principals; i++) {
-        const User *user = o->users->principals[i];
-        if (user->created_wall_ms <= object->wall_ms && is_tenant_of(user, object->role))
-            return refuse(o, object, "may come from", user->name);
+    const User *tenant = tenant_find(o, object->role, object->wall_ms);
+    if (tenant) return refuse(o, object, "may come from", tenant->name);
+    if (strcmp(object->role, "*") != 0 || o->users->tenant_left_wall_ms < object->wall_ms) return 0;
+    return err_set(
+        &o->client->err, ERR_EXISTS,
+        "%s %.40s may come from a former user of role * who had no admin, root or host permission; review it, "
+        "then remove it or pass --adopt",
+        object->kind, object->name);
+}
+
+/* Checks an object without a recorded author. The audit entry of the command that wrote it has the same time. */
+static int audited_author_check(struct owner_check *o, const struct object *object, const char *action) {
+    const Conclave__Admin__Audit *audit = NULL;
+    bool has_author = false;
+    int rc = 0;
+    if (!users_read(o) || service_get(o->client, API(get_audit_log, &audit))) return o->client->err.code;
+    for (size_t i = 0; rc == 0 && i < audit->n_entries; i++) {
+        const Conclave__Admin__AuditEntry *entry = audit->entries[i];
+        if (entry->wall_ms != object->wall_ms || strcmp(entry->action, action) != 0) continue;
+        has_author = true;
+        rc = author_check(o, object, entry->principal);
     }
-    return 0;
+    return rc || has_author ? rc : unknown_author_check(o, object);
 }
 
 /* An administrator who restarts or edits a tenant's service becomes the author of a version with the tenant's content,
- * so the whole history counts. An operator may stop any service. */
+ * so the whole history counts. A stop does not change that content. */
 int owner_check_service(struct owner_check *o, const ServiceView *view) {
     const ServiceRow *row = view->services[0];
     const VersionRow *wanted = service_version(view, row->version);
@@ -98,26 +121,36 @@ int owner_check_stack(struct owner_check *o) {
     return rc;
 }
 
-/* A secret has no author, but its audit entry has the same time. */
 int owner_check_secret(struct owner_check *o, const char *name, uint64_t deployed_version) {
     struct service_client *c = o->client;
-    const Conclave__Admin__Audit *audit = NULL;
     Conclave__Secrets__Secrets *found = NULL;
-    bool has_author = false;
     if (o->adopts) return 0;
     int rc = secrets_get(c, owner_role(o), name, &found);
     if (rc == ERR_NOT_FOUND) c->err = (struct err){0};
     if (rc) return rc == ERR_NOT_FOUND ? 0 : rc;
     if (!found->n_secrets || found->secrets[0]->version == deployed_version) return 0;
-    const struct object object = {"secret", name, owner_role(o), found->secrets[0]->created_wall_ms};
-    if (!users_read(o) || service_get(c, API(get_audit_log, &audit))) return c->err.code;
-    for (size_t i = 0; rc == 0 && i < audit->n_entries; i++) {
-        const Conclave__Admin__AuditEntry *entry = audit->entries[i];
-        if (entry->wall_ms != object.wall_ms || strcmp(entry->action, "secret_set") != 0) continue;
-        has_author = true;
-        rc = author_check(o, &object, entry->principal);
-    }
-    return rc || has_author ? rc : unknown_author_check(o, &object);
+    const Conclave__Secrets__Secret *secret = found->secrets[0];
+    const struct object object = {"secret", name, owner_role(o), secret->created_wall_ms};
+    if (!secret->author) return audited_author_check(o, &object, "secret_set");
+    return secret->privileged ? 0 : refuse(o, &object, "comes from", secret->author);
+}
+
+int owner_check_image(struct owner_check *o, const char *image) {
+    struct service_client *c = o->client;
+    const Conclave__Images__Images *list = NULL;
+    const Conclave__Images__Image *tagged = NULL;
+    struct pushed_reference reference;
+    if (o->adopts || !image_is_pushed(image) || !pushed_reference_read(image, &reference) || *reference.digest)
+        return 0;
+    int rc =
+        images_ask(&c->o, API(list_images, &list, .role = owner_role(o), .name = reference.name), &c->arena, &c->err);
+    if (rc) return rc;
+    for (size_t i = 0; i < list->n_images; i++)
+        if (!tagged || list->images[i]->pushed_wall_ms >= tagged->pushed_wall_ms) tagged = list->images[i];
+    if (!tagged) return 0;
+    const struct object object = {"image", tagged->name, owner_role(o), tagged->pushed_wall_ms};
+    if (!tagged->author) return audited_author_check(o, &object, "image_put");
+    return tagged->privileged ? 0 : refuse(o, &object, "comes from", tagged->author);
 }
 
 /* Returns the user who last deployed the stack, or NULL if that is not recorded or the stack was gone at `wall_ms`. */
@@ -132,7 +165,7 @@ static const char *last_deployer(const struct owner_check *o, uint64_t wall_ms) 
     return NULL;
 }
 
-/* A volume has no author either, so the history of the removed stack decides. */
+/* Tenants cannot change a cluster-wide volume. For any other, the history of the removed stack decides. */
 int owner_check_volume(struct owner_check *o, const char *name) {
     struct service_client *c = o->client;
     VolumeList *list = NULL;
@@ -143,7 +176,7 @@ int owner_check_volume(struct owner_check *o, const char *name) {
     for (size_t i = 0; rc == 0 && i < list->n_volumes; i++) {
         const VolumeRow *volume = list->volumes[i];
         const struct object object = {"volume", name, owner_role(o), volume->created_wall_ms};
-        if (!strcmp(volume->state, "removing")) continue;
+        if (!strcmp(volume->state, "removing") || volume->cluster_wide) continue;
         if (!users_read(o)) return c->err.code;
         const char *deployer = last_deployer(o, object.wall_ms);
         rc = deployer ? author_check(o, &object, deployer) : unknown_author_check(o, &object);
@@ -151,14 +184,45 @@ int owner_check_volume(struct owner_check *o, const char *name) {
     return rc;
 }
 
+static bool writes_volume(const Conclave__Services__Spec *spec, const char *name) {
+    size_t len = strlen(name);
+    for (size_t i = 0; i < spec->n_volumes; i++)
+        if (!strncmp(spec->volumes[i], name, len) && spec->volumes[i][len] == ':' &&
+            spec_volume_writes(spec->volumes[i]))
+            return true;
+    return false;
+}
+
+/* Only the rows of a stack's services list their volumes. */
+static bool may_mount(const ServiceRow *row, const char *name) {
+    for (size_t i = 0; i < row->n_volumes; i++)
+        if (!strcmp(row->volumes[i], name)) return true;
+    return !row->stack;
+}
+
+int owner_check_writers(struct owner_check *o, const char *volume) {
+    struct service_client *c = o->client;
+    ServiceView *all = NULL;
+    if (o->adopts) return 0;
+    if (!users_read(o)) return c->err.code;
+    if (!tenant_find(o, owner_role(o), UINT64_MAX) && !o->users->tenant_left_wall_ms) return 0;
+    int rc = services_all(c, &all);
+    for (size_t i = 0; rc == 0 && i < all->n_services; i++) {
+        const ServiceRow *row = all->services[i];
+        ServiceView *view = NULL;
+        if (strcmp(row->role, owner_role(o)) != 0 || !may_mount(row, volume)) continue;
+        rc = service_look(c, row->name, &c->arena, &view);
+        if (rc == 0 && view && writes_volume(service_wanted(view).spec, volume)) rc = owner_check_service(o, view);
+    }
+    return rc;
+}
+
 void owner_warn_of_tenants(struct owner_check *o) {
     const struct err before = o->client->err;
-    for (size_t i = 0; users_read(o) && i < o->users->n_principals; i++) {
-        if (!is_tenant_of(o->users->principals[i], owner_role(o))) continue;
-        service_warn("user '%s' can run services in role %s, and can therefore mount the secrets and volumes of the %s "
+    const User *tenant = users_read(o) ? tenant_find(o, owner_role(o), UINT64_MAX) : NULL;
+    if (tenant)
+        service_warn("user '%s' can run services in role %s, and can therefore read the secrets and volumes of the %s "
                      "stack; give that user a different role",
-                     o->users->principals[i]->name, owner_role(o), o->client->stack);
-        break;
-    }
+                     tenant->name, owner_role(o), o->client->stack);
     o->client->err = before;
 }

@@ -33,8 +33,12 @@ int owner_check_service(struct owner_check *o, const ServiceView *view);
 int owner_check_stack(struct owner_check *o);
 /* Checks the newest version, unless the stack already uses it. `deployed_version` may be 0. */
 int owner_check_secret(struct owner_check *o, const char *name, uint64_t deployed_version);
+/* Checks the build that a tag in the cluster's image store selects. Any other image passes. */
+int owner_check_image(struct owner_check *o, const char *image);
 /* Checks a volume that is left from an earlier stack. */
 int owner_check_volume(struct owner_check *o, const char *name);
+/* Checks the services that write a volume, or will once they run. */
+int owner_check_writers(struct owner_check *o, const char *volume);
 /* Warns if a tenant shares the stack's role, because permissions do not separate the users of one role. */
 void owner_warn_of_tenants(struct owner_check *o);
 
@@ -46,6 +50,8 @@ struct example { /* one stack that is being deployed */
     const char *directory;            /* of the extracted examples */
     ServiceView *before;              /* its deployed service, or NULL */
     Conclave__Services__Spec *stored; /* the wanted version of that service, or NULL */
+    /* Unless NULL, repeats the owner check once the service is stored. From then on, the masters keep tenants out. */
+    int (*recheck)(struct example *e, const Conclave__Services__Spec *spec);
 };
 
 /* ---- examples.c ---- */

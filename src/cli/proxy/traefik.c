@@ -154,6 +154,15 @@ static int values_check(struct example *e, const Spec *spec) {
     return 0;
 }
 
+/* Checks what the proxy would use for the first time. */
+static int inputs_check(struct example *e, const Spec *spec) {
+    if (e->stored && e->stored->image && !strcmp(e->stored->image, spec->image)) return 0;
+    int rc = owner_check_image(&e->owner, spec->image);
+    if (rc || e->stored) return rc;
+    rc = values_check(e, spec);
+    return rc ? rc : owner_check_writers(&e->owner, CERTIFICATES_VOLUME);
+}
+
 static int adopt(struct example *e, const struct traefik_settings *settings, struct compose_service *service) {
     struct service_client *c = &e->client;
     const Spec example = *service->spec;
@@ -169,7 +178,11 @@ static int adopt(struct example *e, const struct traefik_settings *settings, str
     *service->spec = *e->stored;
     service->has_count = service->restart_implied = false;
     settings_apply(&c->arena, settings, &example, service->spec);
-    if (settings->no_failover || spec_has_failover(e->stored)) return 0;
+    if (settings->image) {
+        e->recheck = inputs_check;
+        rc = inputs_check(e, service->spec);
+    }
+    if (rc || settings->no_failover || spec_has_failover(e->stored)) return rc;
     bool has_own_storage =
         e->up.no_recreate || e->stored->n_replicated || e->stored->n_storage || !mounts_volumes_of(e->stored, &example);
     if (!has_own_storage && e->before->services[0]->count <= 1) return failover_enable(e, &example, service);
@@ -213,14 +226,14 @@ int traefik_prepare(struct example *e, const struct traefik_settings *settings) 
     int rc = example_read(e, &service);
     if (rc) return rc;
     if (e->stored) return adopt(e, settings, service);
-    rc = values_check(e, service->spec);
-    if (rc == 0) rc = owner_check_volume(&e->owner, CERTIFICATES_VOLUME);
-    if (rc) return rc;
     const Spec example = *service->spec;
     service->spec->failover = NULL;
     service->spec->n_replicated = 0;
     settings_apply(&c->arena, settings, &example, service->spec);
-    rc = endpoint_set(c, service->spec);
+    e->recheck = inputs_check;
+    rc = inputs_check(e, service->spec);
+    if (rc == 0) rc = owner_check_volume(&e->owner, CERTIFICATES_VOLUME);
+    if (rc == 0) rc = endpoint_set(c, service->spec);
     if (rc == 0 && !settings->no_failover) rc = failover_enable(e, &example, service);
     return rc ? rc : token_create(c, users);
 }

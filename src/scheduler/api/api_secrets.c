@@ -47,6 +47,9 @@ static void row_fill(const struct call *call, const struct secret *secret, Row *
     ret->bytes = secret_bytes(secret);
     ret->created_wall_ms = secret->created_wall_ms;
     ret->of_file = secret->of_file;
+    ret->author = *secret->author ? secret->author : NULL;
+    ret->has_privileged = ret->author != NULL;
+    ret->privileged = secret->privileged;
     ret->state = (char *)(keys_find(keyring_keys(call->lead->keyring), secret->key_id) ? "kept" : "lost");
 }
 

@@ -48,6 +48,8 @@ void serve_list_users(struct call *call) {
     out.principals = list;
     out.incarnation = state_incarnation(state);
     out.unconfirmed = state_principals_unconfirmed(state);
+    out.tenant_left_wall_ms = state_tenant_left_wall_ms(state);
+    out.has_tenant_left_wall_ms = out.tenant_left_wall_ms != 0;
     reply_message(call->x, &out.base);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "scheduler/apply/services/apply_stacks.h"
+#include "scheduler/state/authors.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/images.h"
@@ -35,6 +36,7 @@ enum outcome_code apply_image_put(struct apply *a, const Conclave__Log__ImagePut
     text_set(&image->digest, c->digest);
     image->bytes = c->bytes;
     image->unused_wall_ms = 0;
+    image->privileged = author_record(a, c->role, &image->author);
     if (c->ticket > image->ticket) image->ticket = c->ticket;
     if (known && c->ticket) return OUTCOME_OK;
     image->untagged = c->ticket != 0;

@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "scheduler/apply/apply.h"
+#include "scheduler/state/authors.h"
+#include "services/spec/authority.h"
 
 static enum outcome_code unknown(struct apply *a, const char *name) {
     (void)apply_refuse(a, "User '%.64s' not found: see conclave user ls", name);
@@ -58,6 +60,7 @@ enum outcome_code apply_principal_rights(struct apply *a, const Conclave__Log__P
         return apply_refuse(a, "%s", err.text);
     if (level_fault(a, rights)) return apply_refuse(a, "%s", level_fault(a, rights));
     if (!strcmp(rights, known->rights)) return OUTCOME_NO_CHANGE;
+    if (!rights_make_tenant(rights, "*")) tenant_departure_record(a, known->rights);
     struct principal *p = tally_touch(a->state, RECORD_PRINCIPAL, known->number);
     text_set(&p->rights, rights);
     return OUTCOME_OK;
@@ -79,6 +82,7 @@ enum outcome_code apply_principal_secret(struct apply *a, const Conclave__Log__P
 enum outcome_code apply_principal_remove(struct apply *a, const Conclave__Log__PrincipalRemove *c) {
     const struct principal *known = state_principal(a->state, c->name);
     if (!known) return unknown(a, c->name);
+    tenant_departure_record(a, known->rights);
     principal_drop(a->state, known->number);
     return OUTCOME_OK;
 }

@@ -7,6 +7,7 @@
 #include "scheduler/apply/apply_notice.h"
 #include "scheduler/apply/services/apply_services.h"
 #include "scheduler/apply/services/apply_stacks.h"
+#include "scheduler/state/authors.h"
 #include "scheduler/state/bounds.h"
 #include "services/spec/stored_spec.h"
 
@@ -122,6 +123,7 @@ static void secret_add(struct apply *a, const Conclave__Log__SecretSet *c) {
     secret->of_file = c->of_file;
     secret->created_wall_ms = a->wall_ms;
     secret->ticket = c->ticket;
+    secret->privileged = author_record(a, c->role, &secret->author);
     secret_join(a->state, secret);
     if (secret_older(secret) && !c->ticket) secret_leave(a->state, secret_older(secret)->number);
     if (state_config(a->state)->level >= STAGING_LEVEL && !c->ticket)

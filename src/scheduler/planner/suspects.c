@@ -6,6 +6,7 @@
  * named. */
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/suspicion.h"
+#include "scheduler/state/authors.h"
 #include "scheduler/state/principals.h"
 #include "services/spec/authority.h"
 
@@ -140,10 +141,8 @@ static bool is_named(const struct planner *p, const struct service *service, con
 /* A tenant decides where its own work fails. A version without a recorded author keeps the benefit of the doubt. */
 static bool is_trusted(const struct state *state, const struct service *service) {
     const struct version *v = state_version(state, service->version);
-    if (!state_access_on(state) || spec_is_privileged(v->parsed) || author_has_full_access(v->author)) return true;
-    if (!*v->author) return !v->parsed->confined;
-    const struct principal *author = state_principal(state, v->author);
-    return author && rights_are_privileged(author->rights, service_role(state, service));
+    if (!state_access_on(state) || spec_is_privileged(v->parsed)) return true;
+    return *v->author ? author_is_privileged(state, v->author, service_role(state, service)) : !v->parsed->confined;
 }
 
 /* Each machine is listed once. A trusted service takes the place of one that is not. */

@@ -28,7 +28,9 @@
     X(921, untagged, FLAG)       /* only its digest selects it */                                                      \
     X(960, backup_error, TEXT)   /* why its last upload to the backup target failed */                                 \
     X(961, backup_retry_ms, U64) /* cluster time */                                                                    \
-    X(962, failed_run, U64)      /* the latest backup run when that upload began */
+    X(962, failed_run, U64)      /* the latest backup run when that upload began */                                    \
+    X(1400, author, TEXT)        /* of the last push; see authors.h */                                                 \
+    X(1401, privileged, FLAG)
 
 struct image {
     IMAGE_RECORD(RECORD_FIELD_MEMBER)

@@ -22,6 +22,10 @@ bool state_principals_unconfirmed(const struct state *state) {
     return state->principals_unconfirmed;
 }
 
+uint64_t state_tenant_left_wall_ms(const struct state *state) {
+    return state->tenant_left_wall_ms;
+}
+
 const struct principal *state_principal(const struct state *state, const char *name) {
     uint64_t number = map_get(&state->principal_names, name_hash(name), name_equal, &state->principals, name);
     return number ? slab_get(&state->principals, number) : NULL;

@@ -45,6 +45,8 @@ struct audit {
 /* Whether a principal was ever added. Removing the last one does not open the cluster again. */
 bool state_access_on(const struct state *state);
 bool state_principals_unconfirmed(const struct state *state);
+/* Returns when a user last stopped being a tenant of the default role, or 0 if that is not recorded (authors.h). */
+uint64_t state_tenant_left_wall_ms(const struct state *state);
 const struct principal *state_principal(const struct state *state, const char *name);
 /* These walk from the oldest to the newest. NULL begins, and NULL is the end. */
 const struct principal *state_principal_after(const struct state *state, const struct principal *principal);

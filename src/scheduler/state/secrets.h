@@ -29,7 +29,9 @@
     X(7, sealed, SEALED)                                                                                               \
     X(8, of_file, FLAG) /* it goes with the last version of a service that mounts it */                                \
     X(9, created_wall_ms, U64)                                                                                         \
-    X(920, ticket, U64) /* of the deployment that can still withdraw it, or 0 */
+    X(920, ticket, U64)   /* of the deployment that can still withdraw it, or 0 */                                     \
+    X(1400, author, TEXT) /* authors.h */                                                                              \
+    X(1401, privileged, FLAG)
 
 struct secret {
     SECRET_RECORD(RECORD_FIELD_MEMBER)

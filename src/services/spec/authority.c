@@ -6,7 +6,6 @@
 #include "services/spec/service_history.h"
 #include "services/spec/spec_container.h"
 #include "services/spec/spec_options.h"
-#include "wire/rights.h"
 
 const char *spec_account(const Conclave__Services__Spec *spec) {
     return spec->user && *spec->user && !spec_user_of_image(spec) ? spec->user : "root";
@@ -21,7 +20,17 @@ bool spec_is_privileged(const Conclave__Services__Spec *spec) {
 bool rights_are_privileged(const char *rights, const char *role) {
     struct caller caller;
     caller_init(&caller, "", rights);
-    return caller_may(&caller, RIGHT_HOST) || caller_runs(&caller, role, "root");
+    return caller_is_privileged(&caller, role);
+}
+
+bool caller_is_privileged(const struct caller *caller, const char *role) {
+    return caller_may(caller, RIGHT_HOST) || caller_runs(caller, role, "root");
+}
+
+bool rights_make_tenant(const char *rights, const char *role) {
+    struct caller caller;
+    caller_init(&caller, "", rights);
+    return caller_runs(&caller, role, NULL) && !caller_is_privileged(&caller, role);
 }
 
 bool author_has_full_access(const char *author) {

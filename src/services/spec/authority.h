@@ -9,6 +9,7 @@
 #include <stdbool.h>
 
 #include "conclave/services.pb-c.h"
+#include "wire/rights.h"
 
 /* Returns the account that the author of an unconfined service must be allowed to run as. An image may choose root. */
 const char *spec_account(const Conclave__Services__Spec *spec);
@@ -16,6 +17,9 @@ const char *spec_account(const Conclave__Services__Spec *spec);
 bool spec_is_privileged(const Conclave__Services__Spec *spec);
 /* Whether a user with these permissions controls the hosts through this role. */
 bool rights_are_privileged(const char *rights, const char *role);
+bool caller_is_privileged(const struct caller *caller, const char *role);
+/* Whether a user with these permissions can run services in the role without controlling the hosts. */
+bool rights_make_tenant(const char *rights, const char *role);
 /* Whether a recorded author had full access without being a user: on the admin socket, or before the first user. */
 bool author_has_full_access(const char *author);
 /* Whether a proxy in `proxy_role` counts as the entry point of the sites in `site_role`. */

@@ -7,6 +7,7 @@
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/points/point_calls.h"
 #include "scheduler/api/run_rights.h"
+#include "scheduler/api/volumes/volume_rights.h"
 #include "scheduler/backups/backups.h"
 #include "scheduler/planner/recovery_placement.h"
 #include "scheduler/state/backups/restore_tests.h"

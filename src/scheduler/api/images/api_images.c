@@ -34,6 +34,9 @@ static Conclave__Images__Image *row_make(const struct call *call, const struct i
     row->digest = image->digest;
     row->reference = (char *)pushed_reference_text(image->name, image->digest, listed->reference);
     row->has_untagged = row->untagged = image->untagged;
+    row->author = *image->author ? image->author : NULL;
+    row->has_privileged = row->author != NULL;
+    row->privileged = image->privileged;
     row->bytes = image->bytes;
     row->pushed_wall_ms = image->pushed_wall_ms;
     row->has_expires_wall_ms = image->unused_wall_ms != 0;

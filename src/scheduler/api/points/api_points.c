@@ -8,6 +8,7 @@
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/points/point_calls.h"
 #include "scheduler/api/volumes/reserved_machines.h"
+#include "scheduler/api/volumes/volume_rights.h"
 #include "scheduler/state/points/data_plan.h"
 
 void serve_list_restore_points(struct call *call) {
@@ -19,7 +20,7 @@ void serve_list_restore_points(struct call *call) {
 
 void serve_delete_restore_point(struct call *call) {
     const struct point *point = call_point(call);
-    if (!point || !call_owns_volumes(call, point->role)) return;
+    if (!point || !call_may_change_volume(call, point->role, point->name)) return;
     uint64_t id = point->id;
     call_propose(call, COMMAND(point_remove, .n_points = 1, .points = &id, .reason = POINT_REMOVAL(PURGE)), NULL);
 }
@@ -43,7 +44,8 @@ static void job_propose(const struct call *call, const struct command *command, 
 /* Returns false after an error response. */
 static bool volume_check(const struct call *call, uint64_t number) {
     const struct volume *volume = state_volume(call->lead->state, number);
-    if (volume && caller_sees_role(call->caller, volume->role)) return call_owns_volumes(call, volume->role);
+    if (volume && caller_sees_role(call->caller, volume->role))
+        return call_may_change_volume(call, volume->role, volume->name);
     call_reply_text(call, 404, "Volume not found: list volumes with GET /conclave/v1/volumes");
     return false;
 }
@@ -107,6 +109,7 @@ void serve_restore_volume(struct call *call) {
     }
     /* A removed volume may return to the machine that still stores its data, even if that is now reserved. */
     const struct data_item *item = &plan.items[0];
+    if (!call_may_change_volume(call, point->role, item->name)) return;
     bool adds_data = !item->volume && (body->name || point_is_backup(point));
     if (!adds_data || volume_target_check(call, item->home, point->role))
         job_propose(call, COMMAND_OF(volume_restore, &restore), restore.job);

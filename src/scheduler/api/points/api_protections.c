@@ -4,7 +4,7 @@
 #include "conclave/point_api.pb-c.h"
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
-#include "scheduler/api/points/point_calls.h"
+#include "scheduler/api/volumes/volume_rights.h"
 #include "scheduler/state/backups/backups.h"
 #include "scheduler/state/points/protections.h"
 
@@ -87,6 +87,8 @@ void serve_set_volume_protections(struct call *call) {
     if (!call_owns_volumes(call, call->args->role)) return;
     const Conclave__PointApi__Protections *body = call_body_or_reply(call);
     if (!body) return;
+    for (size_t i = 0; i < body->n_protections; i++)
+        if (!call_may_change_volume(call, call->args->role, body->protections[i]->volume)) return;
     set.role = (char *)call->args->role;
     set.stack = *call->args->source ? (char *)call->args->source : NULL;
     if (command_fill(body, call->arena, &set, &err))

@@ -4,6 +4,7 @@
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/points/point_calls.h"
+#include "scheduler/api/volumes/volume_rights.h"
 #include "scheduler/state/points/volume_jobs.h"
 
 /* NULL: the call is answered. */
@@ -63,6 +64,8 @@ void serve_get_volume_job(struct call *call) {
 void serve_cancel_volume_job(struct call *call) {
     const struct volume_job *job = job_find(call);
     if (!job || !call_owns_volumes(call, job->role)) return;
+    for (uint32_t i = 0; i < job->item_count; i++)
+        if (!call_may_change_volume(call, job->role, volume_job_item(call->lead->state, job, i)->name)) return;
     const Conclave__PointApi__Cancel *body = call_body_or_reply(call);
     if (!body) return;
     call_propose(call, COMMAND(volume_job_cancel, .job = job->id, .has_force = body->force, .force = body->force),

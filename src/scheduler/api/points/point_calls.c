@@ -10,13 +10,6 @@ const struct point *call_point(const struct call *call) {
     return NULL;
 }
 
-bool call_owns_volumes(const struct call *call, const char *role) {
-    if (caller_may(call->caller, RIGHT_ADMIN) || caller_runs(call->caller, role, NULL)) return true;
-    call_reply_format(call, 403, "%.64s cannot modify this volume: the 'run %s' permission is required",
-                      call->principal, role);
-    return false;
-}
-
 uint64_t volume_job_id_new(void) {
     uint64_t id = 0;
     while (id == 0)

@@ -9,8 +9,6 @@
 
 /* Returns the restore point in the argument `point`, or NULL after a 404 response. */
 const struct point *call_point(const struct call *call);
-/* Whether the caller may change the data of the role's volumes. Otherwise the call is answered. */
-bool call_owns_volumes(const struct call *call, const char *role);
 uint64_t volume_job_id_new(void);
 
 #endif

@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/api/services/storage_rights.h"
 
+#include "scheduler/api/volumes/volume_rights.h"
 #include "scheduler/api/volumes/volume_users.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/services/rollback.h"
 #include "services/spec/storage_grants.h"
 
 struct holder {
+    const struct caller *caller;
     const struct state *state;
     const char *role;
+    const struct service *service; /* NULL: it is new */
 };
 
 static bool is_granted(const void *ctx, const char *grant) {
@@ -22,7 +25,10 @@ static int spec_check(const struct holder *holder, const Conclave__Services__Spe
     for (size_t i = 0; i < spec->n_storage; i++)
         if (storage_grants_cover(spec->storage[i], holder->role, is_granted, holder, err))
             return err_wrap(err, "The volume %.40s", spec->storage[i]->name);
-    return 0;
+    const struct service *known = holder->service;
+    const Conclave__Services__Spec *before =
+        known && !known->removed ? state_version(holder->state, known->version)->parsed : NULL;
+    return volume_mounts_check(holder->caller, holder->state, holder->role, before, spec, err);
 }
 
 /* An older client drops x-storage from what it sends back, so its absence is no decision. */
@@ -47,8 +53,13 @@ int storage_change_check(const struct caller *caller, const struct state *state,
     const Conclave__Log__ServiceRollback *back = command->service_rollback;
     if (put && departure_check(state, put, err)) return ERR_EXISTS;
     if (caller_may(caller, RIGHT_ADMIN) || caller_may(caller, RIGHT_HOST)) return 0;
-    if (put) return spec_check(&(struct holder){state, volume_role_of(state, put)}, put->spec, err);
+    if (put) {
+        const struct holder holder = {caller, state, volume_role_of(state, put),
+                                      state_service_by_name(state, put->name)};
+        return spec_check(&holder, put->spec, err);
+    }
     const struct service *service = back ? state_service_by_name(state, back->name) : NULL;
     const struct version *target = service ? service_rollback_target(state, service, back) : NULL;
-    return target ? spec_check(&(struct holder){state, service_role(state, service)}, target->parsed, err) : 0;
+    if (!target) return 0;
+    return spec_check(&(struct holder){caller, state, service_role(state, service), service}, target->parsed, err);
 }

@@ -9,6 +9,7 @@
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/relay.h"
 #include "scheduler/api/volumes/reserved_machines.h"
+#include "scheduler/api/volumes/volume_rights.h"
 #include "scheduler/reader/volumes/point_rows.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/volumes/volumes.h"
@@ -40,7 +41,7 @@ static void archive_pass(const struct call *call, const struct agent *agent, con
  * volume only when the directory exists. */
 static bool load_check(const struct call *call, const struct agent *agent, const char *role) {
     const struct state *state = call->lead->state;
-    if (!volume_target_check(call, agent, role)) return false;
+    if (!call_may_change_volume(call, role, call->args->name) || !volume_target_check(call, agent, role)) return false;
     const struct role *full = access_is_limited(call->caller) ? quota_volumes_full(state, role, 1) : NULL;
     if (!full || state_volume_at(state, role, call->args->name, agent->uuid)) return true;
     call_reply_format(call, 409,

@@ -10,6 +10,7 @@
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/volumes/reserved_machines.h"
+#include "scheduler/api/volumes/volume_rights.h"
 #include "scheduler/planner/replica_plan.h"
 #include "scheduler/reader/misfits.h"
 #include "scheduler/state/points/points.h"
@@ -135,10 +136,12 @@ static int body_read(const struct call *call, enum api_id id, Conclave__Catalog_
     return 0;
 }
 
-/* An operator may move or verify anybody's volume. What can lose data is for the role's owners. */
-static bool may_change(const struct caller *caller, const struct volume *volume, enum api_id id) {
+/* An operator may move or verify anybody's volume. What can lose data is for the role's owners. Returns false
+ * after an error response. */
+static bool change_admit(const struct call *call, const struct volume *volume, enum api_id id) {
     bool is_safe = id == API_move_volume || id == API_cancel_volume_move || id == API_verify_volume;
-    return caller_may(caller, is_safe ? RIGHT_OPERATE : RIGHT_ADMIN) || caller_runs(caller, volume->role, NULL);
+    return (is_safe && caller_may(call->caller, RIGHT_OPERATE)) ||
+           call_may_change_volume(call, volume->role, volume->name);
 }
 
 static void change_serve(const struct call *call, const struct volume *volume, enum api_id id) {
@@ -146,10 +149,8 @@ static void change_serve(const struct call *call, const struct volume *volume, e
     struct err err = {0};
     uint64_t number = volume->number;
     int rc = body_read(call, id, &body, &err);
-    if (!may_change(call->caller, volume, body.repair ? API_repair_volume : id))
-        call_reply_format(call, 403, "%.64s cannot modify this volume: the 'run %s' permission is required",
-                          call->principal, volume->role);
-    else if (rc)
+    if (!change_admit(call, volume, body.repair ? API_repair_volume : id)) return;
+    if (rc)
         call_reply_text(call, err_http_status(err.code), err.text);
     else if (id == API_delete_volume)
         remove_serve(call, volume, body.purge);

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/api/volumes/volume_rights.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "scheduler/state/authors.h"
+#include "services/spec/authority.h"
+#include "services/spec/spec_one_off.h"
+
+#define NAME_BYTES 256
+
+static int cluster_wide_check(const struct caller *caller, const struct state *state, const char *role,
+                              const char *name, struct err *err) {
+    if (caller_is_privileged(caller, role)) return 0;
+    const struct volume_list *family = state_family(state, role, name);
+    for (const struct volume *volume = NULL; (volume = family_after(family, volume));)
+        if (volume_is_cluster_wide(state, volume))
+            return err_set(err, ERR_FORBIDDEN,
+                           "User '%.40s' cannot modify volume %.60s, because it belongs to a service that serves all "
+                           "roles: use another volume, or ask an administrator",
+                           caller->name, name);
+    return 0;
+}
+
+/* `mount` has the form NAME:/PATH[:MODE]. */
+static bool writes_same_volume(const Conclave__Services__Spec *spec, const char *mount) {
+    size_t len = strcspn(mount, ":") + 1;
+    for (size_t i = 0; spec && i < spec->n_volumes; i++)
+        if (!strncmp(spec->volumes[i], mount, len) && spec_volume_writes(spec->volumes[i])) return true;
+    return false;
+}
+
+int volume_mounts_check(const struct caller *caller, const struct state *state, const char *role,
+                        const Conclave__Services__Spec *before, const Conclave__Services__Spec *spec, struct err *err) {
+    for (size_t i = 0; i < spec->n_volumes; i++) {
+        const char *mount = spec->volumes[i];
+        char name[NAME_BYTES];
+        if (!strchr(mount, ':') || is_host_path(mount) || !spec_volume_writes(mount)) continue;
+        (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(mount, ":"), mount);
+        if (cluster_wide_check(caller, state, role, name, NULL) && !writes_same_volume(before, mount))
+            return cluster_wide_check(caller, state, role, name, err);
+    }
+    return 0;
+}
+
+bool call_owns_volumes(const struct call *call, const char *role) {
+    if (caller_may(call->caller, RIGHT_ADMIN) || caller_runs(call->caller, role, NULL)) return true;
+    call_reply_format(call, 403, "%.64s cannot modify this volume: the 'run %s' permission is required",
+                      call->principal, role);
+    return false;
+}
+
+bool call_may_change_volume(const struct call *call, const char *role, const char *name) {
+    struct err err;
+    if (!call_owns_volumes(call, role)) return false;
+    if (cluster_wide_check(call->caller, call->lead->state, role, name, &err) == 0) return true;
+    call_reply_text(call, 403, err.text);
+    return false;
+}
