@@ -252,6 +252,23 @@ def test_the_proxy_does_not_share_its_volume_with_a_tenants_waiting_service(bed,
     proxy_up(bed)
 
 
+def test_a_rollback_does_not_give_the_proxy_a_tenants_token(bed, drained):
+    proxy_up(bed)
+    remove_proxy(bed)
+    bed.cli("secret", "set", "proxy-token", stdin="mine", user="dave")
+    bed.cli("secret", "set", "proxy_ca", "--config", stdin="mine", user="dave")
+    assert "'dave'" in bed.text("stack", "rollback", "proxy", "--role", "*", "--yes", "-d", status=1)
+    proxy_up(bed, "--adopt")
+    assert f"{PROXY}: unchanged" in proxy_up(bed)
+
+
+def test_a_new_proxy_does_not_inherit_a_tenants_backup_settings(bed, drained):
+    settings = [{"volume": name, "enabled": False} for name in ("", CERTIFICATES, "other")]
+    bed.api("POST", "volume-protections?role=*&source=proxy", {"protections": settings}, user="erin", status=200)
+    proxy_up(bed)
+    assert [row["volume"] for row in bed.get("volume-protections?role=*")["protections"]] == ["other"]
+
+
 def test_a_tenant_cannot_stage_a_secret_for_a_service_that_it_cannot_change(bed, drained):
     proxy_up(bed)
     bed.api("PUT", "secrets/proxy-token", {"text": "mine", "update": False}, user="dave", status=403)
@@ -416,6 +433,19 @@ def test_each_stack_keeps_its_own_result_until_backups_are_disabled(bed):
 # ---- recorded authors, from feature level 6 ----
 
 
+def test_a_volume_that_a_former_tenant_may_have_left_is_not_adopted(bed):
+    writer = {"image": CONTAINER["image"], "volumes": ["certificates:/acme"]}
+    deploy(bed, "erin", "other", {"writer": writer}, volumes={"certificates": {"name": CERTIFICATES}})
+    until("the volume", lambda: certificates(bed))
+    bed.down("other", "--role", "*", user="erin")
+    for name in "dave", "erin":
+        bed.cli("user", "revoke", name, "run *")
+    assert "may come from a former user" in proxy_up(bed, status=1)
+    purge_certificates(bed)
+    for name in "dave", "erin":
+        bed.cli("user", "grant", name, USERS[name])
+
+
 class BeforeFirstChange(Proxy):
     """Calls `meanwhile` before it passes on a client's first change."""
 
@@ -439,7 +469,7 @@ def test_a_secret_that_changes_during_proxy_up_is_not_adopted(bed, drained):
     with BeforeFirstChange(bed, lambda: bed.cli("secret", "set", "proxy-token", stdin="mine", user="dave")) as proxy:
         assert "'dave'" in proxy_up(bed, status=1, CONCLAVE_MASTERS=proxy.address)
         proxy.shutdown()
-    until("no proxy", lambda: not bed.get("services")["services"])
+    assert not bed.get("services")["services"]
 
 
 def test_authors_outlast_the_audit_log_and_their_users(bed):
@@ -462,13 +492,13 @@ def test_authors_outlast_the_audit_log_and_their_users(bed):
     purge_certificates(bed)
 
 
-def test_a_volume_that_a_former_tenant_may_have_left_is_not_adopted(bed):
-    writer = {"image": CONTAINER["image"], "volumes": ["certificates:/acme"]}
-    deploy(bed, "erin", "other", {"writer": writer}, volumes={"certificates": {"name": CERTIFICATES}})
-    until("the volume", lambda: certificates(bed))
-    bed.down("other", "--role", "*", user="erin")
-    bed.cli("user", "rm", "erin")
-    bed.cli("user", "revoke", "dave", "run *")
-    assert "may come from a former user" in proxy_up(bed, status=1)
-    purge_certificates(bed)
-    proxy_up(bed)
+def test_the_proxys_volume_stays_protected_in_the_trash(bed):
+    proxy_up(bed, "--image", CONTAINER["image"])
+    until("the volume", lambda: (certificates(bed) or {}).get("state") == "kept")
+    remove_proxy(bed)
+    bed.cli("volume", "rm", CERTIFICATES)
+    until("the trash", lambda: not certificates(bed))
+    assert "serves all roles" in bed.text("volume", "rm", "--purge", CERTIFICATES, user="erin", status=1)
+    mount_certificates(bed, "erin", status=403)
+    bed.cli("volume", "restore", CERTIFICATES)
+    proxy_up(bed, "--image", CONTAINER["image"])

@@ -129,7 +129,7 @@ static void volume_fields_set(struct volume *volume) {
     volume->growth = volume->synced_percent = 1;
     volume->verify = volume->verified = volume->differing = volume->chosen = volume->restored = 1;
     volume->verified_ms = volume->previous_wall_ms = volume->repair = volume->repaired = volume->verify_mode = 1;
-    volume->incomplete = volume->cluster_wide = true;
+    volume->incomplete = true;
     volume->previous[0] = volume->rolled_back[0] = 1;
     text_set(&volume->repair_error, "e2fsck failed");
     text_set(&volume->trouble, "The disk is full");
@@ -148,7 +148,7 @@ static void staging_fields_set(struct state *state) {
     struct secret *secret = secret_put(state, ++state->secret_last);
     image->ticket = secret->ticket = 1;
     image->untagged = true;
-    state->tenant_left_wall_ms = 1;
+    state->tenant_left_wall_ms = state->has_had_proxy = true;
 }
 
 static void job_fields_set(struct state *state) {

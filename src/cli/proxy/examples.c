@@ -97,28 +97,6 @@ int example_read(struct example *e, struct compose_service **ret) {
     return e->stored ? 0 : owner_check_stack(&e->owner);
 }
 
-/* Undoes the deployment if a tenant has changed one of its inputs since the owner check. Keeps the check's error. */
-static int inputs_confirm(struct example *e) {
-    struct service_client *c = &e->client;
-    const struct compose_service *service = &e->project.file.services[0];
-    ServiceView *view = NULL;
-    uint64_t version;
-    int rc = e->recheck(e, service->spec);
-    if (rc != ERR_EXISTS) return rc;
-    const struct err refusal = c->err;
-    c->deployment = NULL;
-    c->ticket = 0;
-    rc = service_look(c, service->name, &c->arena, &view);
-    if (rc == 0 && view)
-        rc = service_send(c, &(struct service_change){e->stored ? CHANGE_ROLLBACK : CHANGE_REMOVE, .before = view},
-                          &version);
-    if (rc)
-        service_warn("cannot undo the deployment of %s: %s; run conclave stop %s", service->name, c->err.text,
-                     service->name);
-    c->err = refusal;
-    return ERR_EXISTS;
-}
-
 int example_deploy(struct example *e) {
     int rc = up_plan(&e->up);
     if (rc == 0 && e->project.file.services[0].spec->n_secrets && (!e->stored || values_differ(&e->up.values)))
@@ -127,7 +105,6 @@ int example_deploy(struct example *e) {
         rc = up_apply(&e->up);
         if (rc) values_withdraw(&e->client, &e->up.values);
     }
-    if (rc == 0 && e->recheck) rc = inputs_confirm(e);
     if (rc == 0) rc = up_await(&e->up);
     return deployment_end(&e->up.deployment, &e->up.waiting, rc);
 }

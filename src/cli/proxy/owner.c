@@ -10,7 +10,6 @@
 #include "cli/service/stack_client.h"
 #include "cli/service/volume_find.h"
 #include "services/spec/authority.h"
-#include "services/spec/spec_one_off.h"
 #include "wire/pushed_image.h"
 
 typedef Conclave__Admin__Principal User;
@@ -184,37 +183,8 @@ int owner_check_volume(struct owner_check *o, const char *name) {
     return rc;
 }
 
-static bool writes_volume(const Conclave__Services__Spec *spec, const char *name) {
-    size_t len = strlen(name);
-    for (size_t i = 0; i < spec->n_volumes; i++)
-        if (!strncmp(spec->volumes[i], name, len) && spec->volumes[i][len] == ':' &&
-            spec_volume_writes(spec->volumes[i]))
-            return true;
-    return false;
-}
-
-/* Only the rows of a stack's services list their volumes. */
-static bool may_mount(const ServiceRow *row, const char *name) {
-    for (size_t i = 0; i < row->n_volumes; i++)
-        if (!strcmp(row->volumes[i], name)) return true;
-    return !row->stack;
-}
-
-int owner_check_writers(struct owner_check *o, const char *volume) {
-    struct service_client *c = o->client;
-    ServiceView *all = NULL;
-    if (o->adopts) return 0;
-    if (!users_read(o)) return c->err.code;
-    if (!tenant_find(o, owner_role(o), UINT64_MAX) && !o->users->tenant_left_wall_ms) return 0;
-    int rc = services_all(c, &all);
-    for (size_t i = 0; rc == 0 && i < all->n_services; i++) {
-        const ServiceRow *row = all->services[i];
-        ServiceView *view = NULL;
-        if (strcmp(row->role, owner_role(o)) != 0 || !may_mount(row, volume)) continue;
-        rc = service_look(c, row->name, &c->arena, &view);
-        if (rc == 0 && view && writes_volume(service_wanted(view).spec, volume)) rc = owner_check_service(o, view);
-    }
-    return rc;
+bool owner_role_is_shared(struct owner_check *o) {
+    return users_read(o) && (o->users->tenant_left_wall_ms || tenant_find(o, owner_role(o), UINT64_MAX));
 }
 
 void owner_warn_of_tenants(struct owner_check *o) {

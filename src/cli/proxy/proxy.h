@@ -37,8 +37,8 @@ int owner_check_secret(struct owner_check *o, const char *name, uint64_t deploye
 int owner_check_image(struct owner_check *o, const char *image);
 /* Checks a volume that is left from an earlier stack. */
 int owner_check_volume(struct owner_check *o, const char *name);
-/* Checks the services that write a volume, or will once they run. */
-int owner_check_writers(struct owner_check *o, const char *volume);
+/* Whether an unprivileged user can run services in the stack's role, or could earlier. */
+bool owner_role_is_shared(struct owner_check *o);
 /* Warns if a tenant shares the stack's role, because permissions do not separate the users of one role. */
 void owner_warn_of_tenants(struct owner_check *o);
 
@@ -50,8 +50,6 @@ struct example { /* one stack that is being deployed */
     const char *directory;            /* of the extracted examples */
     ServiceView *before;              /* its deployed service, or NULL */
     Conclave__Services__Spec *stored; /* the wanted version of that service, or NULL */
-    /* Unless NULL, repeats the owner check once the service is stored. From then on, the masters keep tenants out. */
-    int (*recheck)(struct example *e, const Conclave__Services__Spec *spec);
 };
 
 /* ---- examples.c ---- */

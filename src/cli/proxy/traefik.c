@@ -4,21 +4,24 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "cli/access/user.h"
 #include "cli/client/connection.h"
 #include "cli/cluster/survey.h"
 #include "cli/proxy/proxy.h"
 #include "cli/service/secret_client.h"
+#include "cli/service/stack_client.h"
+#include "conclave/point_api.pb-c.h"
 #include "net/address.h"
+#include "services/spec/authority.h"
 #include "services/spec/spec_failover.h"
 #include "services/spec/spec_secrets.h"
 
-#define PROXY_USER          "proxy"
-#define TOKEN_SECRET        "proxy-token"
-#define ENDPOINT_VARIABLE   "TRAEFIK_PROVIDERS_HTTP_ENDPOINT"
-#define CERTIFICATES_VOLUME "proxy_certificates"
-#define ACME_CA_TARGET      "/acme-ca.pem"
+#define PROXY_USER        "proxy"
+#define TOKEN_SECRET      "proxy-token"
+#define ENDPOINT_VARIABLE "TRAEFIK_PROVIDERS_HTTP_ENDPOINT"
+#define ACME_CA_TARGET    "/acme-ca.pem"
 
 typedef Conclave__Services__Spec Spec;
 
@@ -154,13 +157,27 @@ static int values_check(struct example *e, const Spec *spec) {
     return 0;
 }
 
-/* Checks what the proxy would use for the first time. */
-static int inputs_check(struct example *e, const Spec *spec) {
-    if (e->stored && e->stored->image && !strcmp(e->stored->image, spec->image)) return 0;
-    int rc = owner_check_image(&e->owner, spec->image);
-    if (rc || e->stored) return rc;
-    rc = values_check(e, spec);
-    return rc ? rc : owner_check_writers(&e->owner, CERTIFICATES_VOLUME);
+/* x-backup settings have no author, and outlive their volume. A new proxy in a shared role starts without any, as its
+ * file does. Masters below feature level 5 have no such settings. */
+static int backup_settings_reset(struct example *e) {
+    struct service_client *c = &e->client;
+    const Conclave__PointApi__Protections *stored = NULL;
+    Conclave__PointApi__Protections body = CONCLAVE__POINT_API__PROTECTIONS__INIT;
+    Conclave__PointApi__Protection cleared[2], *list[] = {&cleared[0], &cleared[1]};
+    if (e->owner.adopts || !owner_role_is_shared(&e->owner)) return 0;
+    int rc = service_get(c, API(list_volume_protections, &stored, .role = "*"));
+    if (rc) return rc == ERR_NOT_FOUND || revisions_unsupported(c) ? 0 : rc;
+    body.protections = list;
+    for (size_t i = 0; i < stored->n_protections && body.n_protections < ARRAY_SIZE(list); i++) {
+        const Conclave__PointApi__Protection *setting = stored->protections[i];
+        bool is_default = !*setting->volume && setting->stack && !strcmp(setting->stack, c->stack);
+        if (!is_default && strcmp(setting->volume, PROXY_VOLUME) != 0) continue;
+        conclave__point_api__protection__init(&cleared[body.n_protections]);
+        cleared[body.n_protections++].volume = setting->volume;
+    }
+    if (body.n_protections == 0) return 0;
+    service_say(c, "resetting the earlier x-backup settings of " PROXY_VOLUME);
+    return service_post(c, API_BODY(set_volume_protections, &body, NULL, .role = "*", .source = c->stack), NULL);
 }
 
 static int adopt(struct example *e, const struct traefik_settings *settings, struct compose_service *service) {
@@ -178,10 +195,8 @@ static int adopt(struct example *e, const struct traefik_settings *settings, str
     *service->spec = *e->stored;
     service->has_count = service->restart_implied = false;
     settings_apply(&c->arena, settings, &example, service->spec);
-    if (settings->image) {
-        e->recheck = inputs_check;
-        rc = inputs_check(e, service->spec);
-    }
+    if (settings->image && (!e->stored->image || strcmp(settings->image, e->stored->image) != 0))
+        rc = owner_check_image(&e->owner, settings->image);
     if (rc || settings->no_failover || spec_has_failover(e->stored)) return rc;
     bool has_own_storage =
         e->up.no_recreate || e->stored->n_replicated || e->stored->n_storage || !mounts_volumes_of(e->stored, &example);
@@ -214,6 +229,7 @@ int traefik_prepare(struct example *e, const struct traefik_settings *settings) 
     struct compose_service *service = NULL;
     const Conclave__Admin__Principals *users = NULL;
     if (service_get(c, API(list_users, &users))) return c->err.code; /* Only administrators get further. */
+    c->adopts = e->owner.adopts && users->has_tenant_left_wall_ms;   /* Older masters reject the argument. */
     if (!getenv("CONCLAVE_CA_PEM") && !connection_ca_pem())
         return err_set(&c->err, ERR_EXISTS,
                        "the proxy requires a cluster with TLS; create one with conclave init, or pass its CA "
@@ -230,10 +246,12 @@ int traefik_prepare(struct example *e, const struct traefik_settings *settings) 
     service->spec->failover = NULL;
     service->spec->n_replicated = 0;
     settings_apply(&c->arena, settings, &example, service->spec);
-    e->recheck = inputs_check;
-    rc = inputs_check(e, service->spec);
-    if (rc == 0) rc = owner_check_volume(&e->owner, CERTIFICATES_VOLUME);
+    rc = values_check(e, service->spec);
+    if (rc == 0) rc = owner_check_image(&e->owner, service->spec->image);
+    if (rc == 0) rc = owner_check_volume(&e->owner, PROXY_VOLUME);
     if (rc == 0) rc = endpoint_set(c, service->spec);
-    if (rc == 0 && !settings->no_failover) rc = failover_enable(e, &example, service);
+    if (rc == 0)
+        rc = settings->no_failover ? dry_run(e, *service, service->spec) : failover_enable(e, &example, service);
+    if (rc == 0) rc = backup_settings_reset(e);
     return rc ? rc : token_create(c, users);
 }

@@ -227,6 +227,7 @@ static struct api_args put_arguments(const struct service_client *c, const struc
     args.source = change->source;
     args.dry_run = change->dry_run;
     args.take_route = change->take_route;
+    args.adopt = c->adopts;
     args.no_deps = change->no_deps;
     args.no_fallback = change->no_fallback;
     args.no_start = change->no_start;

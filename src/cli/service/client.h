@@ -29,6 +29,7 @@ struct service_client {
     bool show_values;           /* differences include the values of variables */
     bool says_on_stderr, quiet; /* for service_say */
     bool omits_rows;            /* service_wait prints no JSON or table, because the command has another result */
+    bool adopts;                /* puts have the argument `adopt` */
     bool stale;                 /* that has happened */
     bool answered;              /* so the cluster exists, and is worth waiting for */
     bool meant_a_stack;         /* service_need has refused a name that only a stack's file has */

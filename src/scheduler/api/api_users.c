@@ -49,7 +49,7 @@ void serve_list_users(struct call *call) {
     out.incarnation = state_incarnation(state);
     out.unconfirmed = state_principals_unconfirmed(state);
     out.tenant_left_wall_ms = state_tenant_left_wall_ms(state);
-    out.has_tenant_left_wall_ms = out.tenant_left_wall_ms != 0;
+    out.has_tenant_left_wall_ms = true;
     reply_message(call->x, &out.base);
 }
 

@@ -12,6 +12,7 @@
 #include "scheduler/apply/services/apply_services.h"
 #include "scheduler/apply/services/apply_stacks.h"
 #include "scheduler/apply/batches/batches.h"
+#include "scheduler/state/authors.h"
 #include "scheduler/state/level.h"
 
 /* ---- admission ---- */
@@ -138,6 +139,7 @@ int state_apply_prepared(struct state *state, uint64_t index, uint32_t n, const 
     deployments_follow(&a);
     routes_follow(state);
     service_history_follow(&a, message, version_last);
+    proxy_record(&a);
     stacks_follow(&a, message);
     tickets_follow(&a, message);
     secrets_sweep(state);

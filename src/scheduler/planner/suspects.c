@@ -7,8 +7,6 @@
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/suspicion.h"
 #include "scheduler/state/authors.h"
-#include "scheduler/state/principals.h"
-#include "services/spec/authority.h"
 
 #define SUSPECTS   4       /* machines for each service */
 #define SETTLED_MS 10000   /* a copy that is ready for so long has succeeded */
@@ -138,13 +136,6 @@ static bool is_named(const struct planner *p, const struct service *service, con
            (service->job ? s->elsewhere : copy_runs_elsewhere(p, service, s) && !failed_elsewhere_too(all, s));
 }
 
-/* A tenant decides where its own work fails. A version without a recorded author keeps the benefit of the doubt. */
-static bool is_trusted(const struct state *state, const struct service *service) {
-    const struct version *v = state_version(state, service->version);
-    if (!state_access_on(state) || spec_is_privileged(v->parsed)) return true;
-    return *v->author ? author_is_privileged(state, v->author, service_role(state, service)) : !v->parsed->confined;
-}
-
 /* Each machine is listed once. A trusted service takes the place of one that is not. */
 static void suspect_add(struct suspect *list, size_t *count, size_t max, struct suspect suspect) {
     size_t at = 0;
@@ -170,7 +161,7 @@ size_t planner_suspects(const struct planner *p, struct suspect *ret, size_t max
             if (!is_named(p, service, all, s)) continue;
             suspect_add(ret, &count, max,
                         (struct suspect){state_agent(p->view.state, s->agent), service, s->suspicion.failures,
-                                         is_trusted(p->view.state, service)});
+                                         service_is_trusted(p->view.state, service)});
         }
     }
     return count;

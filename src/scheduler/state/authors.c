@@ -5,7 +5,6 @@
 
 #include "scheduler/state/principals.h"
 #include "scheduler/state/state_private.h"
-#include "scheduler/state/volumes/volume_change.h"
 #include "services/spec/authority.h"
 #include "services/spec/service_history.h"
 
@@ -15,17 +14,26 @@ bool author_is_privileged(const struct state *state, const char *author, const c
     return user && rights_are_privileged(user->rights, role);
 }
 
-static bool service_is_cluster_wide(const struct state *state, const struct service *service) {
-    return state_version(state, service->version)->parsed->all_networks;
+bool service_is_trusted(const struct state *state, const struct service *service) {
+    const struct version *v = state_version(state, service->version);
+    if (!state_access_on(state) || spec_is_privileged(v->parsed)) return true;
+    return *v->author ? author_is_privileged(state, v->author, service_role(state, service)) : !v->parsed->confined;
 }
 
-bool volume_is_cluster_wide(const struct state *state, const struct volume *volume) {
-    if (volume->cluster_wide && !volume->holders) return true;
+static bool has_cluster_wide_writer(const struct state *state, const struct volume *volume) {
     for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));) {
         const struct service *writer = state_service_by_name(state, claim->service);
-        if (writer && service_is_cluster_wide(state, writer) && !strcmp(service_role(state, writer), volume->role))
-            return true;
+        if (!writer || strcmp(service_role(state, writer), volume->role) != 0) continue;
+        if (state_version(state, writer->version)->parsed->all_networks) return true;
     }
+    return false;
+}
+
+bool volume_is_cluster_wide(const struct state *state, const char *role, const char *name) {
+    if (state->has_had_proxy && !strcmp(role, "*") && !strcmp(name, PROXY_VOLUME)) return true;
+    const struct volume_list *family = state_family(state, role, name);
+    for (const struct volume *volume = NULL; (volume = family_after(family, volume));)
+        if (has_cluster_wide_writer(state, volume)) return true;
     return false;
 }
 
@@ -36,23 +44,15 @@ bool author_record(const struct apply *a, const char *role, char **field) {
     return author && author_is_privileged(a->state, author, role);
 }
 
-static bool is_claimed_by(const struct volume *volume, const struct service *service) {
-    for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));)
-        if (!strcmp(claim->service, service->name)) return true;
-    return false;
-}
-
-void last_writer_record(struct apply *a, const struct service *service) {
+void proxy_record(struct apply *a) {
     struct state *state = a->state;
-    if (state_config(state)->level < AUTHORS_LEVEL) return;
-    const struct policy *policy = &state_version(state, service->version)->policy;
-    const bool is_cluster_wide = service_is_cluster_wide(state, service);
-    for (uint32_t i = 0; i < policy->mount_count; i++) {
-        if (!policy->mounts[i].writes || is_host_path(policy->mounts[i].name)) continue;
-        const struct volume_list *family = state_family(state, service_role(state, service), policy->mounts[i].name);
-        for (const struct volume *volume = NULL; (volume = family_after(family, volume));)
-            if (volume->cluster_wide != is_cluster_wide && is_claimed_by(volume, service))
-                volume_change(state, volume)->cluster_wide = is_cluster_wide;
+    if (state->has_had_proxy || state_config(state)->level < AUTHORS_LEVEL) return;
+    for (size_t i = 0; i < state->touched_count; i++) {
+        if (state->touched[i].kind != RECORD_SERVICE) continue;
+        const struct service *service = state->touched[i].record;
+        const struct version *wanted = state_version(state, service->version);
+        if (spec_is_cluster_proxy(wanted->parsed) && !strcmp(service_role(state, service), "*"))
+            state->has_had_proxy = true;
     }
 }
 

@@ -12,8 +12,11 @@
 
 /* Whether the user controls the hosts through this role now. A removed user does not. */
 bool author_is_privileged(const struct state *state, const char *author, const char *role);
-/* Whether a service with x-all-networks writes the volume, or was its last writer. */
-bool volume_is_cluster_wide(const struct state *state, const struct volume *volume);
+/* Whether a privileged user is behind the service. A version without a recorded author gets the benefit of the doubt. */
+bool service_is_trusted(const struct state *state, const struct service *service);
+/* Whether only privileged users may change the volumes of this name: a service with x-all-networks writes one of them,
+ * or the name is that of the proxy's volume, and the cluster has had a proxy. */
+bool volume_is_cluster_wide(const struct state *state, const char *role, const char *name);
 
 /* ---- for apply; these do nothing below AUTHORS_LEVEL ---- */
 
@@ -21,8 +24,8 @@ struct apply;
 
 /* Stores the user of the current command in a record's field. Returns whether that user is privileged. */
 bool author_record(const struct apply *a, const char *role, char **field);
-/* Stores in the volumes of a service that is being removed whether it was cluster-wide. */
-void last_writer_record(struct apply *a, const struct service *service);
+/* Reserves the name of the proxy's volume for good if the command has changed the proxy. */
+void proxy_record(struct apply *a);
 /* Stores the time at which a user with these permissions loses them, if they made it a tenant of the default role. */
 void tenant_departure_record(struct apply *a, const char *rights);
 

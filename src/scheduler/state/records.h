@@ -80,6 +80,7 @@
     X(1132, goal_spread, U32)                                                                                          \
     X(1133, goal_standby, U64)                                                                                         \
     X(1400, tenant_left_wall_ms, U64) /* authors.h */                                                                  \
+    X(1401, has_had_proxy, FLAG)      /* in the default role; see authors.h */                                         \
     TABLE_COUNTERS(X)
 
 /* The last leader_started. */

@@ -7,6 +7,10 @@
 #include "services/spec/spec_container.h"
 #include "services/spec/spec_options.h"
 
+bool spec_is_cluster_proxy(const Conclave__Services__Spec *spec) {
+    return spec->all_networks && spec->stack && !strcmp(spec->stack, PROXY_STACK);
+}
+
 const char *spec_account(const Conclave__Services__Spec *spec) {
     return spec->user && *spec->user && !spec_user_of_image(spec) ? spec->user : "root";
 }

@@ -7,6 +7,7 @@
 #include "scheduler/api/volumes/volume_rights.h"
 #include "scheduler/state/backups/backups.h"
 #include "scheduler/state/points/protections.h"
+#include "services/spec/authority.h"
 
 static void row_write(struct json_writer *w, const struct protection *p) {
     json_begin_object(w);
@@ -89,6 +90,8 @@ void serve_set_volume_protections(struct call *call) {
     if (!body) return;
     for (size_t i = 0; i < body->n_protections; i++)
         if (!call_may_change_volume(call, call->args->role, body->protections[i]->volume)) return;
+    if (!strcmp(call->args->source, PROXY_STACK) && !call_may_change_volume(call, call->args->role, PROXY_VOLUME))
+        return; /* The stack's default applies to that volume. */
     set.role = (char *)call->args->role;
     set.stack = *call->args->source ? (char *)call->args->source : NULL;
     if (command_fill(body, call->arena, &set, &err))

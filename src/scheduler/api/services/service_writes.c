@@ -24,6 +24,7 @@
 #include "scheduler/api/services/port_claims.h"
 #include "scheduler/api/services/put_links.h"
 #include "scheduler/api/services/relaunch.h"
+#include "scheduler/api/services/proxy_inputs.h"
 #include "scheduler/api/services/route_claims.h"
 #include "scheduler/api/services/stack_overlaps.h"
 #include "scheduler/api/services/storage_rights.h"
@@ -141,6 +142,7 @@ static int rights_check(const struct call *call, const char *name, const struct 
     const Conclave__Services__Spec *stored = known ? state_version(state, known->version)->parsed : NULL;
     if (caller_may(call->caller, RIGHT_ADMIN)) {
         int rc = storage_change_check(call->caller, state, command->message, err);
+        if (rc == 0 && put) rc = proxy_inputs_check(call, put, err);
         return rc || !put ? rc : confinement_of_spec(call->caller, role, stored, put->spec, err);
     }
     if (!known && !put) return err_set(err, ERR_NOT_FOUND, "Service or job '%s' not found: see conclave ps", name);

@@ -15,6 +15,7 @@
 #include "scheduler/api/services/label_rights.h"
 #include "scheduler/api/services/port_claims.h"
 #include "scheduler/api/services/put_links.h"
+#include "scheduler/api/services/proxy_inputs.h"
 #include "scheduler/api/services/route_claims.h"
 #include "scheduler/api/services/service_writes.h"
 #include "scheduler/api/services/shown_revisions.h"
@@ -57,6 +58,7 @@ static int item_rights_check(const struct call *call, struct restore_item *item,
     int rc = item->service ? run_rights_service(call->caller, state, item->service, false, err) : 0;
     if (rc || !restore_item_puts(item)) return rc;
     if (!caller_may(call->caller, RIGHT_ADMIN)) rc = run_rights_spec(call->caller, item->put.role, item->put.spec, err);
+    if (rc == 0) rc = proxy_inputs_check(call, &item->put, err);
     if (rc == 0) rc = label_rights_check(call->caller, state, command, err);
     return rc ? rc : storage_change_check(call->caller, state, command, err);
 }

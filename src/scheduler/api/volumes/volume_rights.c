@@ -12,15 +12,12 @@
 
 static int cluster_wide_check(const struct caller *caller, const struct state *state, const char *role,
                               const char *name, struct err *err) {
-    if (caller_is_privileged(caller, role)) return 0;
-    const struct volume_list *family = state_family(state, role, name);
-    for (const struct volume *volume = NULL; (volume = family_after(family, volume));)
-        if (volume_is_cluster_wide(state, volume))
-            return err_set(err, ERR_FORBIDDEN,
-                           "User '%.40s' cannot modify volume %.60s, because it belongs to a service that serves all "
-                           "roles: use another volume, or ask an administrator",
-                           caller->name, name);
-    return 0;
+    if (caller_is_privileged(caller, role) || !volume_is_cluster_wide(state, role, name)) return 0;
+    return err_set(
+        err, ERR_FORBIDDEN,
+        "User '%.40s' cannot modify volume %.60s, because it belongs to a service that serves all roles: use "
+        "another volume, or ask an administrator",
+        caller->name, name);
 }
 
 /* `mount` has the form NAME:/PATH[:MODE]. */

@@ -10,7 +10,6 @@
 #include "scheduler/apply/services/apply_services.h"
 #include "scheduler/apply/services/apply_stacks.h"
 #include "scheduler/apply/volumes/apply_written_files.h"
-#include "scheduler/state/authors.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/images.h"
 #include "scheduler/state/services/builds.h"
@@ -568,7 +567,6 @@ static enum outcome_code service_end(struct apply *a, const char *name, const ui
         service->version = service->previous; /* or a restart would run an untried version on all copies */
     service->stopped = true;
     service->removed = remove;
-    if (remove) last_writer_record(a, service);
     service->next_due = 0; /* what is due while a job is stopped is not made up */
     service_phase_set(a, service, SERVICE_STEADY);
     return OUTCOME_OK;

@@ -140,7 +140,7 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     if (target) member_string(w, "moving_to", target->hostname);
     if (target) member_u64(w, "copied_bytes", v->copied);
     if (*v->failure) member_string(w, "move_failure", v->failure);
-    if (volume_is_cluster_wide(state, v)) member_bool(w, "cluster_wide", true);
+    if (volume_is_cluster_wide(state, v->role, v->name)) member_bool(w, "cluster_wide", true);
     const struct volume_job *restore = state_volume_job(state, v->restore_job);
     if (restore) member_string(w, "restore_job", point_id_text(restore->id, (char[POINT_ID_TEXT]){0}));
     json_end_object(w);
