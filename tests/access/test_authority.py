@@ -262,9 +262,21 @@ def test_a_rollback_does_not_give_the_proxy_a_tenants_token(bed, drained):
     assert f"{PROXY}: unchanged" in proxy_up(bed)
 
 
+def test_a_rollback_does_not_run_a_tenants_hook_as_root(bed, drained):
+    (hook := bed.where / "hook").write_text("#!/bin/sh\n")
+    proxy_up(bed, "--address", ADDRESS, "--hook", hook)
+    bed.cli("down", "-p", "floating-ip", "--role", "*")
+    until("no address", lambda: KEEPALIVED not in {row["name"] for row in bed.get("services")["services"]})
+    bed.cli("secret", "set", "floating-ip_hook", stdin="mine", user="dave")
+    bed.cli("secret", "set", "floating-ip_script", "--config", stdin="mine", user="dave")
+    assert "'dave'" in bed.text("stack", "rollback", "floating-ip", "--role", "*", "--yes", "-d", status=1)
+    proxy_up(bed, "--address", ADDRESS, "--hook", hook)
+
+
 def test_a_new_proxy_does_not_inherit_a_tenants_backup_settings(bed, drained):
-    settings = [{"volume": name, "enabled": False} for name in ("", CERTIFICATES, "other")]
-    bed.api("POST", "volume-protections?role=*&source=proxy", {"protections": settings}, user="erin", status=200)
+    for stack, name in ("proxy", ""), ("mine", CERTIFICATES), ("proxy", "other"):
+        settings = {"protections": [{"volume": name, "enabled": False}]}
+        bed.api("POST", f"volume-protections?role=*&source={stack}", settings, user="erin", status=200)
     proxy_up(bed)
     assert [row["volume"] for row in bed.get("volume-protections?role=*")["protections"]] == ["other"]
 

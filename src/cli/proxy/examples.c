@@ -49,7 +49,8 @@ int example_begin(struct example *e, const struct options *o, const char *stack,
     e->project.client = e->up.client = e->owner.client = c;
     e->up.project = e->up.deployment.project = &e->project;
     e->up.ignore_orphans = e->up.is_builtin = true;
-    int rc = service_look(c, service, &c->arena, &e->before);
+    int rc = owner_check_begin(&e->owner);
+    if (rc == 0) rc = service_look(c, service, &c->arena, &e->before);
     if (rc || !e->before) return rc;
     const ServiceRow *row = e->before->services[0];
     if (!row->stack || strcmp(row->stack, stack) != 0)

@@ -29,6 +29,14 @@ static bool users_read(struct owner_check *o) {
     return o->users != NULL;
 }
 
+/* Older masters have no such check, and would reject the argument. They are recognized by a missing field. */
+int owner_check_begin(struct owner_check *o) {
+    if (!o->adopts) return 0;
+    if (!users_read(o)) return o->client->err.code;
+    o->client->adopts = o->users->has_tenant_left_wall_ms;
+    return 0;
+}
+
 static int refuse(const struct owner_check *o, const struct object *object, const char *how, const char *user) {
     return err_set(
         &o->client->err, ERR_EXISTS,

@@ -27,6 +27,8 @@ static inline const char *owner_role(const struct owner_check *o) {
     return o->client->role ? o->client->role : "*";
 }
 
+/* Extends --adopt to the masters' own check of the client's puts. */
+int owner_check_begin(struct owner_check *o);
 /* Each check returns ERR_EXISTS, and names the user, if the object may come from a tenant. A missing object passes. */
 int owner_check_service(struct owner_check *o, const ServiceView *view);
 /* Checks the services that a new one would join. */

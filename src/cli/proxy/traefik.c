@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/array.h"
 #include "base/check.h"
 #include "cli/access/user.h"
 #include "cli/client/connection.h"
@@ -162,22 +161,23 @@ static int values_check(struct example *e, const Spec *spec) {
 static int backup_settings_reset(struct example *e) {
     struct service_client *c = &e->client;
     const Conclave__PointApi__Protections *stored = NULL;
-    Conclave__PointApi__Protections body = CONCLAVE__POINT_API__PROTECTIONS__INIT;
-    Conclave__PointApi__Protection cleared[2], *list[] = {&cleared[0], &cleared[1]};
     if (e->owner.adopts || !owner_role_is_shared(&e->owner)) return 0;
     int rc = service_get(c, API(list_volume_protections, &stored, .role = "*"));
     if (rc) return rc == ERR_NOT_FOUND || revisions_unsupported(c) ? 0 : rc;
-    body.protections = list;
-    for (size_t i = 0; i < stored->n_protections && body.n_protections < ARRAY_SIZE(list); i++) {
+    for (size_t i = 0; rc == 0 && i < stored->n_protections; i++) {
         const Conclave__PointApi__Protection *setting = stored->protections[i];
+        Conclave__PointApi__Protection cleared = CONCLAVE__POINT_API__PROTECTION__INIT, *list = &cleared;
+        Conclave__PointApi__Protections body = CONCLAVE__POINT_API__PROTECTIONS__INIT;
         bool is_default = !*setting->volume && setting->stack && !strcmp(setting->stack, c->stack);
         if (!is_default && strcmp(setting->volume, PROXY_VOLUME) != 0) continue;
-        conclave__point_api__protection__init(&cleared[body.n_protections]);
-        cleared[body.n_protections++].volume = setting->volume;
+        cleared.volume = setting->volume;
+        body.protections = &list;
+        body.n_protections = 1;
+        rc =
+            service_post(c, API_BODY(set_volume_protections, &body, NULL, .role = "*", .source = setting->stack), NULL);
+        if (rc == 0) service_say(c, "removed an earlier x-backup setting for " PROXY_VOLUME);
     }
-    if (body.n_protections == 0) return 0;
-    service_say(c, "resetting the earlier x-backup settings of " PROXY_VOLUME);
-    return service_post(c, API_BODY(set_volume_protections, &body, NULL, .role = "*", .source = c->stack), NULL);
+    return rc;
 }
 
 static int adopt(struct example *e, const struct traefik_settings *settings, struct compose_service *service) {
@@ -229,7 +229,6 @@ int traefik_prepare(struct example *e, const struct traefik_settings *settings) 
     struct compose_service *service = NULL;
     const Conclave__Admin__Principals *users = NULL;
     if (service_get(c, API(list_users, &users))) return c->err.code; /* Only administrators get further. */
-    c->adopts = e->owner.adopts && users->has_tenant_left_wall_ms;   /* Older masters reject the argument. */
     if (!getenv("CONCLAVE_CA_PEM") && !connection_ca_pem())
         return err_set(&c->err, ERR_EXISTS,
                        "the proxy requires a cluster with TLS; create one with conclave init, or pass its CA "

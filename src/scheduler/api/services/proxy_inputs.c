@@ -11,13 +11,16 @@
 #include "services/spec/authority.h"
 #include "services/spec/spec_secrets.h"
 
+#define FLOATING_IP_STACK "floating-ip"
+
 typedef Conclave__Services__Spec Spec;
 
 static int refuse(const char *kind, const char *name, const char *user, struct err *err) {
-    return err_set(err, ERR_EXISTS,
-                   "%s %.40s comes from user '%.40s', who has no admin, root or host permission: review it, then remove "
-                   "it or run conclave proxy up --adopt",
-                   kind, name, user);
+    return err_set(
+        err, ERR_EXISTS,
+        "%s %.40s comes from user '%.40s', who has no admin, root or host permission: review it, then remove "
+        "it or run conclave proxy up --adopt",
+        kind, name, user);
 }
 
 /* Returns the tenant who gave such a command at that time, or NULL. This serves records without an author. */
@@ -57,7 +60,8 @@ static int image_check(const struct state *state, const char *role, const Spec *
     if (before && before->image && !strcmp(before->image, spec->image)) return 0;
     const struct image *image = state_image_meant(state, role, &reference);
     if (!image || image->privileged) return 0;
-    const char *tenant = *image->author ? image->author : audited_tenant(state, role, "image_put", image->pushed_wall_ms);
+    const char *tenant =
+        *image->author ? image->author : audited_tenant(state, role, "image_put", image->pushed_wall_ms);
     return tenant ? refuse("Image", image->name, tenant, err) : 0;
 }
 
@@ -72,13 +76,18 @@ static int writers_check(const struct state *state, const char *role, struct err
     return 0;
 }
 
+static bool is_floating_ip(const Spec *spec) {
+    return spec->stack && !strcmp(spec->stack, FLOATING_IP_STACK) && spec_is_privileged(spec);
+}
+
 int proxy_inputs_check(const struct call *call, const Conclave__Log__ServicePut *put, struct err *err) {
     const struct state *state = call->lead->state;
-    if (!spec_is_cluster_proxy(put->spec) || call->args->adopt) return 0;
+    const bool is_proxy = spec_is_cluster_proxy(put->spec);
+    if ((!is_proxy && !is_floating_ip(put->spec)) || call->args->adopt) return 0;
     const struct service *known = state_service_by_name(state, put->name);
     const Spec *before = known && !known->removed ? state_version(state, known->version)->parsed : NULL;
     const char *role = volume_role_of(state, put);
     int rc = secrets_check(state, role, before, put->spec, err);
     if (rc == 0) rc = image_check(state, role, before, put->spec, err);
-    return rc || before ? rc : writers_check(state, role, err);
+    return rc || before || !is_proxy ? rc : writers_check(state, role, err);
 }

@@ -142,8 +142,8 @@ static int rights_check(const struct call *call, const char *name, const struct 
     const Conclave__Services__Spec *stored = known ? state_version(state, known->version)->parsed : NULL;
     if (caller_may(call->caller, RIGHT_ADMIN)) {
         int rc = storage_change_check(call->caller, state, command->message, err);
-        if (rc == 0 && put) rc = proxy_inputs_check(call, put, err);
-        return rc || !put ? rc : confinement_of_spec(call->caller, role, stored, put->spec, err);
+        if (rc == 0 && put) rc = confinement_of_spec(call->caller, role, stored, put->spec, err);
+        return rc || !put ? rc : proxy_inputs_check(call, put, err);
     }
     if (!known && !put) return err_set(err, ERR_NOT_FOUND, "Service or job '%s' not found: see conclave ps", name);
     int rc = known ? run_rights_service(call->caller, state, known, command->type == COMMAND_service_rollback, err) : 0;
@@ -156,7 +156,8 @@ static int rights_check(const struct call *call, const char *name, const struct 
         if (confinement_spares(state, known, put)) return 0;
     }
     rc = confinement_of_spec(call->caller, role, stored, put->spec, err);
-    return rc ? rc : run_rights_spec(call->caller, role, put->spec, err);
+    if (rc == 0) rc = run_rights_spec(call->caller, role, put->spec, err);
+    return rc ? rc : proxy_inputs_check(call, put, err);
 }
 
 void root_right_note(const struct call *call, const char *name, Conclave__Log__Command *command) {
