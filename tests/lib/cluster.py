@@ -254,6 +254,13 @@ class Cluster:
         """Runs the binary as an operator of this cluster would. If `status` is given, it must exit with that."""
         return run_cli(*arguments, status=status, variables={"CONCLAVE_MASTERS": self.http}, timeout=timeout)
 
+    def _sees_another(self, pid: str) -> bool:
+        """Whether our path is another directory for that process. All isolated tests use the same path."""
+        try:
+            return not os.path.samefile(self.where, f"/proc/{pid}/root{self.where}")
+        except OSError:
+            return False
+
     def _left_behind(self) -> list:
         """Shims that agents of ours left behind (their command line names our directory), and all below them."""
         parents, shims, mark = {}, set(), os.fsencode(str(self.where)) + b"/"
@@ -267,7 +274,7 @@ class Cluster:
                     parents[int(entry.name)] = int(file.read().rsplit(")", 1)[1].split()[1])
             except OSError:     # it ended meanwhile
                 continue
-            if b"shim" in words and any(mark in word for word in words):
+            if b"shim" in words and any(mark in word for word in words) and not self._sees_another(entry.name):
                 shims.add(int(entry.name))
         ours, size = set(shims), -1
         while len(ours) != size:
