@@ -8,6 +8,7 @@ import pathlib
 import re
 import shutil
 import subprocess
+import time
 
 import pytest
 from cluster import Cluster, Node, request, wait_until
@@ -19,9 +20,9 @@ PATIENCE = 60
 MKFS = {"btrfs": ("mkfs.btrfs", "-q"), "xfs": ("mkfs.xfs", "-q", "-m", "reflink=1")}
 
 
-def write(cluster: Cluster) -> bool:
+def write(cluster: Cluster, timeout: float = PATIENCE) -> bool:
     change = json.dumps({"history_tasks": 1000 + int.from_bytes(os.urandom(2), "big")})
-    return request(cluster.leading().host, "PUT", "/conclave/v1/config", change, timeout=PATIENCE)[0] == 200
+    return request(cluster.leading().host, "PUT", "/conclave/v1/config", change, timeout=timeout)[0] == 200
 
 
 def alarms(cluster: Cluster, master: Node) -> dict:
@@ -113,6 +114,21 @@ def test_a_master_writes_and_starts_on_a_full_disk(disk, reflink):
     disk.balloon.unlink()
     subprocess.run(["sync", "-f", disk.top], check=True)
     wait_until("the alarm's end", PATIENCE, lambda: disk.runs() and not alarms(disk.cluster, disk.master))
+
+
+@pytest.mark.parametrize("disk", ["xfs"], indirect=True)
+def test_the_only_master_uses_its_last_segment_on_a_full_disk(disk):
+    """The current segment can be almost used up when the disk fills, and stopping a service still needs the log."""
+    disk.start()
+    disk.fill()
+    while "level=full" not in disk.master.log.read_text():
+        assert write(disk.cluster) or "level=full" in disk.master.log.read_text()
+        time.sleep(0.005)  # The master measures its log only four times per second.
+    assert write(disk.cluster)
+    with contextlib.suppress(OSError):  # A write that outruns the measurement waits for space.
+        assert not all(write(disk.cluster, timeout=1) for _ in range(2000))
+    disk.balloon.unlink()
+    wait_until("a write", PATIENCE, lambda: disk.runs() and write(disk.cluster))
 
 
 @pytest.mark.parametrize("disk", ["btrfs"], indirect=True)

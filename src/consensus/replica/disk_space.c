@@ -105,13 +105,23 @@ static bool majority_has_room(const struct disk_space *s, enum replica_space lev
     return 2 * below > voters || voters == 0;
 }
 
+static unsigned voter_count(const struct disk_space *s) {
+    const struct raft_configuration *members = core_members(&s->local->core);
+    unsigned voters = 0;
+    for (unsigned i = 0; i < members->n; i++)
+        voters += members->servers[i].role == RAFT_VOTER;
+    return voters;
+}
+
 bool disk_space_may_grow(const struct disk_space *s) {
     return s->level == REPLICA_SPACE_OK && majority_has_room(s, REPLICA_SPACE_SOFT);
 }
 
 bool disk_space_log_full(const struct disk_space *s) {
     if (s->level == REPLICA_SPACE_FULL && s->found.log_room < s->found.segment_bytes / 4) return true;
-    return !majority_has_room(s, REPLICA_SPACE_FULL);
+    /* The only voter needs no follower to take its entries. Without the last segment, its usable reserve would be
+     * whatever happens to be left of the current one, which may be too little to stop the task that filled the disk. */
+    return voter_count(s) > 1 && !majority_has_room(s, REPLICA_SPACE_FULL);
 }
 
 bool disk_space_receives(const struct store_space *space, uint64_t bytes) {
