@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The alarm about a full disk names its largest user, and a change that frees the space is carried out."""
+"""The alarm about a full disk names its largest user, and a change that frees the space is carried out.
+
+The master shares the disk with the agent, as on a single host.
+"""
 
 import contextlib
 import os
@@ -32,6 +35,8 @@ def site():
     tool("mkfs.ext4", "-q", "-b", "4096", "-N", "2000", "-O", "^has_journal", WHERE / "disk.img", "64M")
     tool("mount", "-o", "loop", WHERE / "disk.img", DISK)
     tool("mount", "-t", "tmpfs", "-o", "size=8M", "other", OTHER)
+    master = hosts.cluster.masters[0].arguments
+    master[master.index("--data-dir") + 1] = str(DISK / "master")
     with hosts:
         up(hosts, "db", volumes=["data:/data"])
         yield hosts
@@ -76,6 +81,7 @@ def test_a_restart_frees_tmp_and_stops_no_other_copy_early(site):
     database = tasks(site, "db-main")
     run_in_last_copy(site, "web-main", f"exec 3>/tmp/junk; {FILL}")
     await_alarm(site, FULL, "disk space", "largest user: service web-main", "/tmp", "restart --no-pull web-main")
+    await_alarm(site, "DISK_HARD")
     site.cli("restart", "-d", "db-main")
 
     site.user("eve", "run lab in images")
@@ -167,6 +173,51 @@ def test_a_full_volume_is_named_and_can_be_emptied_or_removed(site):
     warning = site.cli("volume", "rm", "app_data").stderr
     assert "permanently" in warning and "volume restore" not in warning
     await_space(site)
+
+
+@contextlib.contextmanager
+def space_left(site, megabytes: int):
+    """The agent starts tasks with 6.4 MB free, but the master's disk counts as full below 8 MB."""
+    tool("fallocate", "-l", str(shutil.disk_usage(DISK).free - (megabytes << 20)), DISK / "foreign")
+    try:
+        await_alarm(site, "DISK_HARD")
+        yield
+    finally:
+        (DISK / "foreign").unlink()
+    await_no_alarm(site, "DISK_")
+
+
+def await_replacement(site, service: str, *command: str) -> None:
+    before = tasks(site, service)
+    site.cli(*command)
+    wait_until(f"a new copy of {service}", PATIENCE, lambda: tasks(site, service) not in ([], before), 0.2)
+
+
+def test_copies_are_replaced_within_an_allowance_while_the_master_is_short(site):
+    def restart(name: str) -> int:
+        return int(site.api("POST", f"services/{name}/restart", user="tom").status)
+
+    site.user("tom", "run team as nobody")
+    service = {"command": "sleep 1000", "user": "nobody", "stop_signal": "SIGKILL", "x-drain": "0s"}
+    for name in "one", "two":
+        site.api("PUT", f"services/{name}?role=team/{name}", service, user="tom", status=200)
+        wait_until(f"a copy of {name}", PATIENCE, lambda name=name: tasks(site, name), 0.2)
+    with space_left(site, 7):
+        assert b"stop the service" in site.api("PUT", "services/new", service, status=503).body
+        site.api("PUT", "services/one", service | {"deploy": {"replicas": 2}}, status=503)
+
+        statuses = [restart("one") for _ in range(12)]
+        assert statuses[0] == 200 and statuses[-1] == 503 and statuses == sorted(statuses)
+        assert restart("two") == 503
+
+        await_replacement(site, "db-main", "task", "kill", *tasks(site, "db-main"))
+        await_replacement(site, "db-main", "restart", "--no-pull", "db-main")
+        site.cli("stop", "one", user="tom")
+        await_alarm(site, "DISK_HARD")
+    with space_left(site, 7):
+        assert restart("two") == 200
+    for name in "one", "two":
+        site.api("DELETE", f"services/{name}", status=200)
 
 
 def test_no_service_is_blamed_for_other_files(site):

@@ -109,6 +109,10 @@ void call_reply_not_proposed(const struct call *call, int rc) {
         call_reply_cause(call, 409, ERR_CAUSE_LEVEL_TOO_LOW, call->lead->refusal);
     else if (rc == ERR_SHARE)
         call_reply_cause(call, 409, ERR_CAUSE_SHARE_EXCEEDED, call->lead->refusal);
+    else if (rc == ERR_FULL)
+        reply_unavailable_cause(call->x, ERR_CAUSE_DISK_FULL,
+                                "the masters' disks are nearly full, so new work is rejected and restarts are limited: "
+                                "delete files on those disks, or stop the service that fills them");
     else if (rc == ERR_LIMIT)
         call_reply_text(call, 413, "The command exceeds the replicated log's 1 MiB size limit");
     else

@@ -13,6 +13,7 @@
 #include "base/rng.h"
 #include "base/version.h"
 #include "scheduler/node/election_text.h"
+#include "scheduler/node/replacements.h"
 #include "scheduler/node/state_share.h"
 #include "scheduler/node/write_window.h"
 #include "scheduler/state/bounds.h"
@@ -20,7 +21,8 @@
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/silence.h"
 
-#define SPARE_TICKETS_MAX 4096 /* kept for re-use */
+#define SPARE_TICKETS_MAX 4096  /* kept for re-use */
+#define RENEWAL_MS        60000 /* between renewals of the allowances in replacements.h */
 
 struct ticket {
     proposal_done done;
@@ -49,7 +51,9 @@ struct leader_private {
     uint64_t backlog; /* cost of the client commands that are not applied yet */
     struct write_window window;
     struct state_share share;
-    struct map keyed; /* the tickets of unapplied commands, by the ID of their idempotency key */
+    struct replacements replacements;
+    uint64_t renewal_ms; /* monotonic: when the allowances may be renewed next */
+    struct map keyed;    /* the tickets of unapplied commands, by the ID of their idempotency key */
 };
 
 int leader_init(struct leader *lead, const struct master_config *config) {
@@ -133,9 +137,31 @@ static uint64_t memory_needed(const struct leader *lead) {
     return MEMORY_PER_STATE_BYTE * counts.bytes;
 }
 
-static int growth_check(const struct leader *lead) {
-    if (!replica_may_grow(lead->replica)) return ERR_FULL;
+static int growth_check(const struct leader *lead, const struct command *command) {
+    if (!replica_may_grow(lead->replica) &&
+        !replacements_admit(&lead->own->replacements, lead->state, command, lead->config->replica.segment_bytes))
+        return ERR_FULL;
     return memory_needed(lead) > replica_memory(lead->replica) ? ERR_MEMORY : 0;
+}
+
+static bool any_log_uses_reserve(const struct leader *lead) {
+    struct replica_status status;
+    replica_status(lead->replica, &status);
+    for (unsigned i = 0; i < status.peer_count; i++)
+        if (status.peers[i].voter && status.health.masters[i].fault == MASTER_FAULT_DISK_FULL) return true;
+    return status.space >= REPLICA_SPACE_HARD;
+}
+
+/* A log that cannot allocate space never gets back what was spent, so its allowances last until the disk has room. */
+static void allowances_renew(struct leader *lead, uint64_t now_ms) {
+    struct leader_private *own = lead->own;
+    if (own->replacements.total == 0) return;
+    if (!replica_may_grow(lead->replica)) {
+        if (now_ms < own->renewal_ms) return;
+        own->renewal_ms = now_ms + RENEWAL_MS;
+        if (any_log_uses_reserve(lead)) return;
+    }
+    own->replacements = (struct replacements){0};
 }
 
 void leader_alarms(const struct leader *lead, struct alarms *ret) {
@@ -176,7 +202,7 @@ static int level_check(struct leader *lead, const struct command *command) {
 
 int leader_would_propose(struct leader *lead, const struct command *command) {
     if (!lead->current) return ERR_NOT_LEADER;
-    int rc = command_grows(lead->state, command) ? growth_check(lead) : 0;
+    int rc = command_grows(lead->state, command) ? growth_check(lead, command) : 0;
     return rc ? rc : level_check(lead, command);
 }
 
@@ -254,6 +280,8 @@ int leader_propose(struct leader *lead, const char *principal, const struct comm
         return rc;
     }
     lead->proposals++;
+    if (command_grows(lead->state, command) && !replica_may_grow(lead->replica))
+        replacements_charge(&lead->own->replacements, lead->state, command);
     if (principal) client_command_begin(lead->own, ticket, &growth);
     if (principal) key_track(lead, ticket, command->message->idempotency);
     return 0;
@@ -322,6 +350,7 @@ static uint64_t pause_before(const struct leader_private *own, uint64_t now_ms) 
 void leader_tick(struct leader *lead, uint64_t now_ms) {
     lead->own->paused_ms += pause_before(lead->own, now_ms);
     lead->own->ticked_ms = now_ms;
+    allowances_renew(lead, now_ms);
 }
 
 uint64_t leader_awake_ms(const struct leader *lead, uint64_t now_ms) {

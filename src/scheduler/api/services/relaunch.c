@@ -43,7 +43,7 @@ void relaunch_propose(const struct call *call, const struct service *service, en
         COMMAND(service_stop, .name = service->name, .has_if_revision = true, .if_revision = service->revision);
     const struct command *start = COMMAND(service_restart, .name = service->name, .has_if_revision = true,
                                           .if_revision = stopped_revision, .has_keep_build = pins, .keep_build = pins);
-    int rc = leader_would_propose(lead, start); /* a nearly full disk admits the stop, but not the start */
+    int rc = leader_would_propose(lead, start); /* a nearly full disk admits the stop, but may reject the start */
     if (rc == 0 && !service->stopped) rc = leader_propose(lead, caller.name, stop, NULL, NULL);
     bool is_stopped = rc == 0;
     if (rc == 0) rc = slots_retire(lead, service, stopped_revision, which);
