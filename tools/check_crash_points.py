@@ -13,8 +13,8 @@ MARK = re.compile(r"CRASH_POINT\([^;,]*,\s*$")
 NOT_A_FILE = re.compile(r"\btold = |STDERR_FILENO")
 NOT_DURABLE = {
     "common/embedded.c": "write",                           # a file in memory
-    "engine/pending_secrets.c": "fallocate",                # likewise
-    "host/spawn.c": "write", "host/tasks_scope.c": "write", # control groups
+    "host/spawn.c": "write fallocate",                      # control groups, and a file in memory
+    "host/tasks_scope.c": "write",                          # control groups
     "lifecycle/host_watch.c": "posix_spawn",                # tries whether a process can be made, and runs no program
     "host/companion.c": "posix_spawn",                      # a companion keeps nothing, and the next agent starts one
     "network/firewall/injector.c": "write",                 # a packet

@@ -9,6 +9,7 @@
 #include "agent/task/fence.h"
 #include "agent/task/launch_key.h"
 #include "agent/common/spec.h"
+#include "agent/task/restart_rule.h"
 #include "agent/task/supervisor.h"
 #include "agent/task/updates.h"
 #include "agent/task/workload.h"
@@ -396,6 +397,30 @@ static void the_task_of_a_batch_is_dropped_only_if_its_host_kept_it_from_startin
     assert_int_equal(batch_end(starting, WORKLOAD_EXITED, &o), TASK_GONE);
 }
 
+static void a_local_restart_follows_the_policy(void **state) {
+    (void)state;
+    const struct exit_record failure = {.kind = EXIT_SIGNAL, .code = SIGSEGV}, success = {.kind = EXIT_STATUS};
+    const struct exit_record stopped = {.kind = EXIT_SIGNAL, .code = SIGTERM, .stopped = true};
+    struct restart_policy policy = {
+        .delay_ms = 1000, .growth_percent = 200, .max_delay_ms = 5000, .window_ms = 60000, .max_attempts = 4};
+    const uint64_t delays_ms[] = {1000, 2000, 4000, 5000};
+    for (uint32_t failures = 0; failures < 4; failures++) {
+        const struct restart_decision d = restart_rule_decide(&policy, &failure, 10, failures);
+        assert_true(d.restarts);
+        assert_int_equal(d.delay_ms, delays_ms[failures]);
+        assert_int_equal(d.failures_after, failures + 1);
+    }
+    assert_false(restart_rule_decide(&policy, &failure, 59999, 4).restarts);
+    assert_int_equal(restart_rule_decide(&policy, &failure, 60000, 4).delay_ms, 1000);
+    assert_false(restart_rule_decide(&policy, &stopped, 10, 0).restarts);
+    assert_false(restart_rule_decide(&policy, &success, 1000, 0).restarts);
+    policy.after_success = true;
+    assert_int_equal(restart_rule_decide(&policy, &success, 499, 2).failures_after, 3);
+    const struct restart_decision after_work = restart_rule_decide(&policy, &success, 500, 4);
+    assert_true(after_work.restarts);
+    assert_int_equal(after_work.failures_after, 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_fence_below_the_highest_is_refused),
@@ -416,6 +441,7 @@ int main(void) {
         cmocka_unit_test(updates_go_out_in_order_and_only_the_head_is_acknowledged),
         cmocka_unit_test(the_task_of_a_batch_is_reported_as_running_after_a_second),
         cmocka_unit_test(the_task_of_a_batch_is_dropped_only_if_its_host_kept_it_from_starting),
+        cmocka_unit_test(a_local_restart_follows_the_policy),
         cmocka_unit_test(a_full_update_queue_refuses),
         cmocka_unit_test(hostile_ids_become_one_harmless_name),
         cmocka_unit_test(a_spec_survives_the_round_trip),

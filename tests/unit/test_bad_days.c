@@ -2,8 +2,11 @@
  * Services while something else is wrong: a database is away, a machine has died, a rollback waits. */
 #include "../lib/cmocka_all.h"
 
+#include "mesos/v1/mesos.pb-c.h"
 #include "planner_rig.h"
+#include "scheduler/state/services/local_restarts.h"
 #include "scheduler/state/services/service_steps.h"
+#include "wire/restart/labels.h"
 
 #define WEB           (char *)"web"
 #define SERVER(more)  "{'port_names':['http']," more "}"
@@ -360,6 +363,107 @@ static void a_refused_put_leaves_the_others_of_its_command_unmade(void **unused)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+/* ---- restarts without a leader ---- */
+
+/* Reports three restarts, the last two of them in a row. */
+static void local_restarts_report(const struct task *task) {
+    Mesos__V1__Label count = MESOS__V1__LABEL__INIT, failures = MESOS__V1__LABEL__INIT, *list[] = {&count, &failures};
+    Mesos__V1__Labels labels = MESOS__V1__LABELS__INIT;
+    Mesos__V1__TaskID id = MESOS__V1__TASK_ID__INIT;
+    Mesos__V1__TaskStatus status = MESOS__V1__TASK_STATUS__INIT;
+    Conclave__Log__LaunchId launch = CONCLAVE__LOG__LAUNCH_ID__INIT;
+    uint8_t uuid[16] = {97}, packed[256];
+    count.key = (char *)LABEL_LOCAL_RESTARTS;
+    count.value = (char *)"3";
+    failures.key = (char *)LABEL_LOCAL_FAILURES;
+    failures.value = (char *)"2";
+    labels.labels = list;
+    labels.n_labels = 2;
+    id.value = task->id;
+    status.task_id = &id;
+    status.state = MESOS__V1__TASK_STATE__TASK_RUNNING;
+    status.labels = &labels;
+    launch.index = task->launch.index;
+    launch.n = task->launch.n;
+    launch.k = task->launch.k;
+    const ProtobufCBinaryData bytes = {protobuf_c_message_pack(&status.base, packed), packed};
+    (void)RIG_DO(&rig, task_report, .agent = task->agent,
+                 .framework_id = state_framework(rig.w.state, task->framework)->id, .task_id = task->id,
+                 .launch = &launch, .state = TASK_RUNNING, .latest_state = TASK_RUNNING, .uuid = {sizeof uuid, uuid},
+                 .status = bytes);
+}
+
+static void local_restarts_are_counted_once_and_only_from_their_level(void **unused) {
+    (void)unused;
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    config.has_level = true;
+    config.level = LOCAL_RESTARTS_LEVEL - 1;
+    rig_close(&rig);
+    rig_open_with(&rig, make_leader_seeded(1, "0123456789abcdef", &config), 3, machine);
+    put(2, V1, 1000);
+    local_restarts_report(copy(1));
+    assert_int_equal(web()->restarts + nth(1)->failures, 0);
+    config.level = LOCAL_RESTARTS_LEVEL;
+    assert_int_equal(rig_apply(&rig, make_config(&config)), OUTCOME_OK);
+    local_restarts_report(copy(2));
+    local_restarts_report(copy(2));
+    assert_int_equal(web()->restarts, 3);
+    assert_int_equal(nth(2)->failures, 2);
+    assert_int_equal(serving(), 2);
+    assert_int_equal(attempts(), 2);
+}
+
+static void a_local_restart_of_a_new_copy_fails_the_update(void **unused) {
+    (void)unused;
+    put(1, V1, 1000);
+    put(1, V2, 500);
+    assert_int_equal(web()->phase, SERVICE_UPDATING);
+    local_restarts_report(copy(1));
+    assert_int_equal(web()->phase, SERVICE_ROLLING_BACK);
+}
+
+static void copies_that_could_harm_a_replacement_wait_for_the_masters(void **unused) {
+    (void)unused;
+    Conclave__Services__Spec spec = CONCLAVE__SERVICES__SPEC__INIT;
+    Conclave__Services__Failover failover = CONCLAVE__SERVICES__FAILOVER__INIT;
+    Conclave__Services__Schedule schedule = CONCLAVE__SERVICES__SCHEDULE__INIT;
+    Conclave__Services__Storage nas = CONCLAVE__SERVICES__STORAGE__INIT, *storage = &nas;
+    struct spec_mount mount = {.name = (char *)"local", .writes = true};
+    struct version version = {.parsed = &spec, .remote_paths = (char *)"/mnt/nfs:/var/run/docker.sock"};
+    static const struct {
+        const char *volume;
+        bool restarts;
+    } cases[] = {{"local:/data", true},
+                 {"nas:/data", false},
+                 {"nas:/data:ro", true},
+                 {"/srv/app:/data", true},
+                 {"/mnt/nfs:/data", false},
+                 {"/mnt/nfs:/data:ro", true},
+                 {"/var/run/docker.sock:/socket", true}};
+    char *volume;
+    nas.name = (char *)"nas";
+    spec.storage = &storage;
+    spec.volumes = &volume;
+    spec.n_storage = spec.n_volumes = 1;
+    version.policy.mounts = &mount;
+    version.policy.mount_count = 1;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        volume = (char *)cases[i].volume;
+        assert_int_equal(version_restarts_locally(&version), cases[i].restarts);
+    }
+    spec.failover = &failover;
+    assert_false(version_restarts_locally(&version));
+    spec.failover = NULL;
+    spec.schedule = &schedule;
+    assert_false(version_restarts_locally(&version));
+    spec.schedule = NULL;
+    mount.replicated_bytes = 1;
+    assert_false(version_restarts_locally(&version));
+    mount.replicated_bytes = 0;
+    version.policy.lease_ms = 1;
+    assert_false(version_restarts_locally(&version));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(in_an_outage_one_slot_is_tried_and_all_copies_run_when_it_ends),
@@ -380,6 +484,9 @@ int main(void) {
         TEST(a_service_that_was_stopped_in_a_move_starts_in_its_wanted_version),
         TEST(so_it_does_in_a_new_one),
         TEST(a_refused_put_leaves_the_others_of_its_command_unmade),
+        TEST(local_restarts_are_counted_once_and_only_from_their_level),
+        TEST(a_local_restart_of_a_new_copy_fails_the_update),
+        TEST(copies_that_could_harm_a_replacement_wait_for_the_masters),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

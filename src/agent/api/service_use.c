@@ -31,7 +31,8 @@ struct usage { /* of one service */
 struct sample { /* of one copy */
     char container[CONTAINER_ID_TEXT], path[CONTAINER_PATH_MAX];
     struct usage *of;
-    bool adopted; /* An earlier agent has counted what it used before. */
+    bool adopted;   /* An earlier agent has counted what it used before. */
+    uint64_t up_ms; /* Each run of a restarted copy counts its processor time from 0. */
     bool measured;
     double cpu_s;
     uint64_t memory_bytes;
@@ -132,6 +133,7 @@ static double cpu_gained(const struct round *before, struct sample *s) {
     const struct sample *last =
         before->count ? bsearch(s, before->samples, before->count, sizeof *s, sample_order) : NULL;
     if (!last) return s->adopted ? 0 : s->cpu_s;
+    if (s->up_ms != last->up_ms) return s->cpu_s;
     if (s->cpu_s < last->cpu_s) s->cpu_s = last->cpu_s; /* It was not measured, or a process was just being reaped. */
     return s->cpu_s - last->cpu_s;
 }
@@ -182,7 +184,7 @@ static void round_begin(struct service_use *u) {
         struct usage *of = t->copy && t->path && t->workload.state == WORKLOAD_RUNNING ? usage_get(u, &t->key) : NULL;
         if (!of) continue;
         struct sample *s = &u->now.samples[u->now.count++];
-        *s = (struct sample){.of = of, .adopted = t->ordered_us == 0};
+        *s = (struct sample){.of = of, .adopted = t->ordered_us == 0, .up_ms = t->workload.up_ms};
         container_id_make(&t->key, s->container);
         (void)snprintf(s->path, sizeof s->path, "%s", t->path);
     }

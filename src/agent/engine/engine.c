@@ -213,6 +213,7 @@ static void container_describe(struct instance *task, const Mesos__V1__TaskInfo 
     for (const struct container_volume *v = request.volumes; v < request.volumes + request.volume_n; v++)
         task->has_volumes |= v->kind == VOLUME_NAMED || (v->kind == VOLUME_HOST && !host_path_is_system(v->source));
     task->replaceable = task->copy && !task->has_volumes && !is_job_run(info);
+    task->restartable = task->copy && !task->lease_ms && !is_job_run(info);
     task->mem_limit = limits.mem_bytes == UINT64_MAX ? 0 : limits.mem_bytes;
 }
 
@@ -249,6 +250,7 @@ static bool describe(struct instance *task, const struct launch_task *launched) 
     task->drain_ms = launched->drain_ms;
     task->lease_ms = launched->lease_ms;
     task->has_storage = launched->storage_n > 0;
+    task->needs_secrets = launch_needs_secrets(launched);
     task->workload.knows_gone = launched->knows_gone;
     task->workload.batch = launched->batch;
     if (executor_is_custom(info->executor)) return task->name && task->role;
@@ -430,6 +432,14 @@ int engine_secrets(struct engine *e, const uint8_t *payload, size_t len, struct 
     return pending_secrets_take(&e->secrets, payload, len, err);
 }
 
+void engine_restart_allow(struct engine *e, const struct launch_key *key, const struct restart_policy *policy,
+                          uint32_t failures) {
+    struct instance *task = task_table_find(e->tasks, key);
+    pending_secrets_match(&e->secrets, &key->launch);
+    if (task) local_restart_allow(task, policy, failures, e->secrets.fd);
+    pending_secrets_drop(&e->secrets);
+}
+
 /* A lease that cannot be written is as good as none: the task ends with the one before, or is not started. */
 void engine_lease(struct engine *e, const struct launch_key *key, uint64_t asked_ms) {
     struct instance *task = task_table_find(e->tasks, key);
@@ -483,6 +493,7 @@ void engine_ack(struct engine *e, const struct launch_key *key, const uint8_t uu
     } else if (!reporter_ack(e->reporter, task, uuid)) {
         return; /* it was acknowledged before */
     }
+    local_restart_acknowledged(task);
     if (updates_settled(&task->updates))
         forget(e, task);
     else
@@ -545,6 +556,10 @@ size_t engine_live(const struct engine *e) {
 
 struct executors *engine_executors(const struct engine *e) {
     return e->executors;
+}
+
+struct local_restarts *engine_local_restarts(const struct engine *e) {
+    return lifecycle_local_restarts(e->lifecycle);
 }
 
 const struct room *engine_room(const struct engine *e) {

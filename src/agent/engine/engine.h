@@ -92,6 +92,9 @@ int engine_secrets(struct engine *e, const uint8_t *payload, size_t len, struct 
 /* Kills the task. An unknown launch is reported as TASK_KILLED and can no longer start. A `grace_ms` of UINT64_MAX
  * selects the task's own grace period. */
 void engine_kill(struct engine *e, const struct launch_key *key, uint64_t grace_ms);
+/* Takes the leader's restart policy for a copy, with the secrets that preceded it (lifecycle/local_restart.h). */
+void engine_restart_allow(struct engine *e, const struct launch_key *key, const struct restart_policy *policy,
+                          uint32_t failures);
 /* The leader has granted the lease for which this agent asked at `asked_ms` of clock_boot_ms. The first one starts the
  * task. */
 void engine_lease(struct engine *e, const struct launch_key *key, uint64_t asked_ms);
@@ -115,6 +118,7 @@ bool engine_task_busy(const struct instance *task);
 uint32_t engine_task_state(const struct instance *task);
 
 struct executors *engine_executors(const struct engine *e);
+struct local_restarts *engine_local_restarts(const struct engine *e);
 const struct room *engine_room(const struct engine *e);
 const struct task_table *engine_tasks(const struct engine *e);
 const struct engine_stats *engine_stats(const struct engine *e);

@@ -2,9 +2,8 @@
 #include "agent/engine/pending_secrets.h"
 
 #include <errno.h>
-#include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include "agent/host/spawn.h"
@@ -33,23 +32,17 @@ static size_t variables_put(const Conclave__Secrets__Parcel *secrets, char *to) 
     return len;
 }
 
-/* Returns the descriptor, or -1 with errno. A new file is all zeros, so each variable ends with one. */
+/* Returns the descriptor, or -1 with errno. The buffer starts as zeros, so each variable ends with one. */
 static int file_make(const Conclave__Secrets__Parcel *secrets, const uint8_t *payload, size_t len) {
     size_t variables = variables_put(secrets, NULL), size = SHIM_SECRETS_HEAD + variables + len;
-    int memory = memfd_create("secrets", MFD_CLOEXEC | MFD_ALLOW_SEALING), fd = -1;
-    if (memory < 0) return -1;
-    uint8_t *bytes =
-        fallocate(memory, 0, 0, (off_t)size) ? MAP_FAILED : mmap(NULL, size, PROT_WRITE, MAP_SHARED, memory, 0);
-    if (bytes != MAP_FAILED) {
-        store_u32(bytes, (uint32_t)variables);
-        (void)variables_put(secrets, (char *)bytes + SHIM_SECRETS_HEAD);
-        memcpy(bytes + SHIM_SECRETS_HEAD + variables, payload, len);
-        (void)munmap(bytes, size);
-        if (fcntl(memory, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE | F_SEAL_SEAL) == 0)
-            fd = fcntl(memory, F_DUPFD_CLOEXEC, SPAWN_FD_MIN);
-    }
-    int sys = errno;
-    (void)close(memory);
+    uint8_t *bytes = calloc(1, size);
+    if (!bytes) return -1;
+    store_u32(bytes, (uint32_t)variables);
+    (void)variables_put(secrets, (char *)bytes + SHIM_SECRETS_HEAD);
+    memcpy(bytes + SHIM_SECRETS_HEAD + variables, payload, len);
+    int fd = spawn_secrets_open(bytes, size), sys = errno;
+    explicit_bzero(bytes, size);
+    free(bytes);
     errno = sys;
     return fd;
 }
@@ -78,15 +71,21 @@ int pending_secrets_take(struct pending_secrets *held, const uint8_t *payload, s
     return rc;
 }
 
-const char *pending_secrets_judge(struct pending_secrets *held, const struct launch_task *task) {
-    const struct launch_id *id = &task->key.launch;
-    struct task_secret named;
-    size_t at = 0;
+void pending_secrets_match(struct pending_secrets *held, const struct launch_id *id) {
     if (held->launch.index != id->index || held->launch.n != id->n || held->launch.k != id->k)
         pending_secrets_drop(held);
+}
+
+bool launch_needs_secrets(const struct launch_task *task) {
+    struct task_secret named;
+    size_t at = 0;
+    if (executor_is_custom(task->info->executor) && !task->executor) return false;
+    return task_secret_next(task->info->command, task->info->container, &at, &named) || *task_kept_files(task->info);
+}
+
+const char *pending_secrets_judge(struct pending_secrets *held, const struct launch_task *task) {
+    pending_secrets_match(held, &task->key.launch);
     if (held->failure.code) return held->failure.text;
-    if (held->fd || (executor_is_custom(task->info->executor) && !task->executor)) return NULL;
-    return task_secret_next(task->info->command, task->info->container, &at, &named) || *task_kept_files(task->info)
-               ? "The leader did not send the task's secrets: run conclave secret ls to check that they still exist"
-               : NULL;
+    if (held->fd || !launch_needs_secrets(task)) return NULL;
+    return "The leader did not send the task's secrets: run conclave secret ls to check that they still exist";
 }

@@ -16,6 +16,11 @@ struct pending_secrets { /* begins as all zeros */
 int pending_secrets_take(struct pending_secrets *held, const uint8_t *payload, size_t len, struct err *err);
 /* Returns why the task cannot start with what is held, or NULL. A payload of another launch is dropped. */
 const char *pending_secrets_judge(struct pending_secrets *held, const struct launch_task *task);
+/* Drops a payload of another launch. */
+void pending_secrets_match(struct pending_secrets *held, const struct launch_id *id);
 void pending_secrets_drop(struct pending_secrets *held);
+
+/* Whether the task cannot start without secrets. Registry credentials do not count. */
+bool launch_needs_secrets(const struct launch_task *task);
 
 #endif

@@ -18,6 +18,7 @@
 #include "agent/engine/image_holds.h"
 #include "agent/host/shim_image.h"
 #include "base/array.h"
+#include "agent/lifecycle/local_restart.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -274,9 +275,16 @@ static bool sandboxes_delete(struct reclaimable *r, const struct shortfall *s, b
     return true;
 }
 
+/* Without a leader, an image that is deleted now may be impossible to pull again. */
+static bool restart_needs_images(const struct reclaimable *r) {
+    for (const struct instance *task = NULL; (task = task_table_next(r->options.tasks, task));)
+        if (local_restart_needs_image(task)) return true;
+    return false;
+}
+
 bool reclaimable_delete(struct reclaimable *r, const struct shortfall *s) {
     CHECK(!reclaimable_is_busy(r) && (s->bytes || s->inodes));
-    bool caches = !s->spare_caches && clock_mono_ms() >= r->shrink_paused_until_ms;
+    bool caches = !s->spare_caches && clock_mono_ms() >= r->shrink_paused_until_ms && !restart_needs_images(r);
     uint64_t idle = caches ? r->idle_bytes : 0, recent = caches ? r->recent_bytes : 0;
     uint64_t surplus = s->only_caches ? 0 : surplus_bytes(r);
     const struct amount sandboxes = sandboxes_total(r, s);

@@ -219,6 +219,23 @@ int spawn_shim(const struct spawn *spawn, pid_t *ret_pid, int *ret_pid_fd, struc
     return spawn_run(spawn, ret_pid, ret_pid_fd, err);
 }
 
+int spawn_secrets_open(const void *bytes, size_t size) {
+    int memory = memfd_create("secrets", MFD_CLOEXEC | MFD_ALLOW_SEALING), fd = -1;
+    if (memory < 0) return -1;
+    bool allocated = fallocate(memory, 0, 0, (off_t)size) == 0;
+    void *to = !allocated ? MAP_FAILED : mmap(NULL, size, PROT_WRITE, MAP_SHARED, memory, 0);
+    if (to != MAP_FAILED) {
+        memcpy(to, bytes, size);
+        (void)munmap(to, size);
+        if (fcntl(memory, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE | F_SEAL_SEAL) == 0)
+            fd = fcntl(memory, F_DUPFD_CLOEXEC, SPAWN_FD_MIN);
+    }
+    int sys = errno;
+    (void)close(memory);
+    errno = sys;
+    return fd;
+}
+
 int spawn_probe(const struct containment *c, const char *work, const char *directory, struct err *err) {
     const struct spawn probe = {.work = work,
                                 .directory = directory,

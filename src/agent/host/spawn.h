@@ -47,6 +47,9 @@ struct spawn {                             /* all borrowed; paths are absolute *
  * nothing runs, and the error names the step. Only one thread may call it. */
 int spawn_shim(const struct spawn *spawn, pid_t *ret_pid, int *ret_pid_fd, struct err *err);
 
+/* Returns a new sealed file in memory with these bytes, for `secrets_fd`. Returns -1 with errno on failure. */
+int spawn_secrets_open(const void *bytes, size_t size);
+
 /* Moves the calling process into the groups. It is safe between fork and exec. Returns 0, or -1 with errno. */
 int spawn_groups_enter(const struct spawn_groups *groups);
 

@@ -321,6 +321,17 @@ void checkups_remove(struct checkups *c, struct instance *task) {
     task->checking.checkup = task->checking.info_checkup = NULL;
 }
 
+void checkups_reset(struct instance *task) {
+    struct health *h = task->checking.health;
+    struct task_check *check = task->checking.check;
+    CHECK(!task->checking.checkup && !task->checking.info_checkup);
+    if (check) *check = (struct task_check){.check = check->check, .result = CHECK_NO_RESULT};
+    if (!h || h->none) return;
+    h->now = HEALTH_UNKNOWN;
+    h->failed = 0;
+    h->untold = false;
+}
+
 struct checkups *checkups_new(const struct checkups_options *options) {
     struct checkups *c = calloc(1, sizeof *c);
     if (!c) return NULL;

@@ -40,6 +40,8 @@ void checkups_describe(struct instance *task, const Mesos__V1__TaskInfo *info);
 void checkups_add(struct checkups *c, struct instance *task);
 /* Stops checking a task that is being killed or has ended. Does nothing if the task is not being checked. */
 void checkups_remove(struct checkups *c, struct instance *task);
+/* Forgets the results of the previous run before the task is restarted. The start period applies again. */
+void checkups_reset(struct instance *task);
 
 /* Returns the result of the task's health check, or NULL if it has none. */
 const struct health *checkups_health(const struct instance *task);

@@ -33,6 +33,7 @@ struct lifecycle {
     struct disk_limits *limits;
     struct checkups *checkups;
     struct network_release *networks;
+    struct local_restarts *restarts;
     struct queue to_start; /* instance.supervising.in_start */
     struct queue delayed;  /* likewise; these tasks are in the journal, and wait for may_start */
     struct queue due;      /* instance.supervising.in_due */
@@ -68,6 +69,7 @@ static void on_event(struct lifecycle *l, struct instance *task, enum workload_e
     if (task->workload.state == WORKLOAD_ENDED) {
         CHECK(change.update_n > 0 && task_state_terminal(change.updates[change.update_n - 1].state));
         task_secrets_close(task);
+        local_restart_remove(task);
         disk_limits_remove(l->limits, task);
         checkups_remove(l->checkups, task);
         network_release_cancel(task);
@@ -75,7 +77,9 @@ static void on_event(struct lifecycle *l, struct instance *task, enum workload_e
         queue_remove(&task->supervising.in_due);
         return;
     }
+    if (event == WORKLOAD_UP) local_restart_add(l->restarts, task);
     if (event == WORKLOAD_UP) checkups_add(l->checkups, task);
+    if (event == WORKLOAD_UP && task->workload.restarted) reporter_health(l->options.reporter, task);
     if (event == WORKLOAD_KILL) checkups_remove(l->checkups, task);
     supervise(l, task);
 }
@@ -86,6 +90,7 @@ static void on_event(struct lifecycle *l, struct instance *task, enum workload_e
 static void end(struct lifecycle *l, struct instance *task, const struct workload_outcome *kill) {
     struct err err = {0};
     CHECK(kill->cause != KILL_NONE && task->workload.state != WORKLOAD_ENDED);
+    if (local_restart_cancel(task)) return;
     if (task->workload.kill == KILL_NONE && task->path) {
         struct kill_note note = {.cause = kill->cause, .since_ms = kill->at_ms, .grace_ms = kill->grace_ms};
         memcpy(note.why, kill->why, sizeof note.why);
@@ -117,6 +122,7 @@ void lifecycle_halt(struct lifecycle *l, struct instance *task, enum halt halt, 
     struct workload_outcome kill = {
         .cause = KILL_HALT, .at_ms = clock_mono_ms(), .grace_ms = supervisor_grace(grace_ms, task->grace_ms)};
     if (task->workload.state == WORKLOAD_ENDED || task->workload.kill != KILL_NONE) return;
+    if (local_restart_cancel(task)) return;
     bool serves = task->copy && task->workload.state == WORKLOAD_RUNNING;
     if (serves && drains) kill.at_ms += supervisor_grace(task->drain_ms, 0);
     (void)snprintf(kill.why, sizeof kill.why, "%s", halt_why(halt));
@@ -259,6 +265,7 @@ void lifecycle_tick(struct lifecycle *l, bool hurry) {
     disk_limits_tick(l->limits, hurry);
     process_shares_enforce(&l->options.scope->groups, l->options.tasks, on_processes_over, l);
     runner_tick(l->runner);
+    local_restarts_tick(l->restarts);
 }
 
 /* ---- starts ---- */
@@ -269,23 +276,42 @@ void lifecycle_start(struct lifecycle *l, struct instance *task) {
     queue_push(&l->to_start, &task->supervising.in_start);
 }
 
+static int shim_spawn(struct lifecycle *l, struct instance *task, struct err *err) {
+    bool hosted = fabric_task_host(task);
+    int rc = hosted ? runner_spawn(l->runner, task, err)
+                    : err_set(err, ERR_CLOSED, "The copy that provides this task's network has exited");
+    task->network_of = NULL;
+    task_secrets_close(task);
+    if (rc && hosted) host_watch_start_failed(l->options.host, err->text);
+    return rc;
+}
+
+/* A task stays with disk_limits across a restart, so it is added only once. */
+static void shim_watched(struct lifecycle *l, struct instance *task) {
+    if (!task->supervising.is_metered) disk_limits_add(l->limits, task);
+    task->supervising.is_metered = true;
+    volumes_task_watched(task);
+}
+
+static int respawn(void *ctx, struct instance *task, struct err *err) {
+    struct lifecycle *l = ctx;
+    checkups_reset(task);
+    fabric_task_restart(task);
+    int rc = shim_spawn(l, task, err);
+    if (rc == 0) shim_watched(l, task);
+    return rc;
+}
+
 static void spawn(struct lifecycle *l, struct instance *task) {
     struct err err = {0};
     /* Invariant starts_once: the launch is on disk before anything of it can run. */
     CHECK(task->workload.state == WORKLOAD_ACCEPTED && task->path &&
           journal_find(l->options.store->journal, &task->key));
-    bool hosted = fabric_task_host(task);
-    int rc = hosted ? runner_spawn(l->runner, task, &err)
-                    : err_set(&err, ERR_CLOSED, "The copy that provides this task's network has exited");
-    task->network_of = NULL;
-    task_secrets_close(task);
-    if (rc == 0) {
+    if (shim_spawn(l, task, &err) == 0) {
         on_event(l, task, task->prepared ? WORKLOAD_PREPARE : WORKLOAD_SPAWNED, NULL);
-        disk_limits_add(l->limits, task);
-        volumes_task_watched(task);
+        shim_watched(l, task);
         return;
     }
-    if (hosted) host_watch_start_failed(l->options.host, err.text);
     struct workload_outcome outcome = {.state = workload_unstarted_state(task->workload.batch),
                                        .reason = REASON_LAUNCH_FAILED};
     (void)snprintf(outcome.text, sizeof outcome.text, "The agent could not start the task: %s", err.text);
@@ -330,7 +356,8 @@ static void on_up(void *ctx, struct instance *task) {
     if (!container_dir_started(l->options.store->work_fd, task->path, &outcome.pid, &outcome.at_ms)) return;
     outcome.pid = task->workload.batch ? 0 : runner_command_pid(task, outcome.pid);       /* see announce */
     uint64_t up_us = task->workload.batch ? (outcome.at_ms + 1) * 1000 : clock_mono_us(); /* A brief one tells late. */
-    if (task->ordered_us && up_us >= task->ordered_us) latency_add(&l->stats.starts, up_us - task->ordered_us);
+    if (task->ordered_us && up_us >= task->ordered_us && !task->workload.restarted)
+        latency_add(&l->stats.starts, up_us - task->ordered_us);
     host_watch_start_done(l->options.host);
     on_event(l, task, WORKLOAD_UP, &outcome);
 }
@@ -355,6 +382,12 @@ static bool ended_unstarted(const struct store *store, const struct instance *ta
            container_dir_has(store->work_fd, task->path, "spec");
 }
 
+static void exit_take(void *ctx, struct instance *task, const struct exit_record *record) {
+    const struct workload_outcome outcome = {.exit = *record};
+    on_event(ctx, task, record->kind == EXIT_SHIM_LOST ? WORKLOAD_SHIM_LOST : WORKLOAD_EXITED, &outcome);
+    CHECK(task->workload.state == WORKLOAD_ENDED);
+}
+
 /* Reads the shim's exit record and turns it into a workload event. */
 static void end_take(void *ctx, struct instance *task) {
     struct lifecycle *l = ctx;
@@ -374,8 +407,7 @@ static void end_take(void *ctx, struct instance *task) {
         *record = (struct exit_record){
             .kind = EXIT_NOT_RUN, .code = ESRCH, .text = "The shim exited before it could start the task"};
     if (record->kind == EXIT_NOT_RUN && record->code) host_watch_start_failed(l->options.host, record->text);
-    on_event(l, task, record->kind == EXIT_SHIM_LOST ? WORKLOAD_SHIM_LOST : WORKLOAD_EXITED, &outcome);
-    CHECK(task->workload.state == WORKLOAD_ENDED);
+    if (!local_restart_hold(task, record)) exit_take(l, task, record);
 }
 
 /* `signal` is as in runner.h. */
@@ -419,13 +451,14 @@ void lifecycle_resume(struct lifecycle *l, struct instance *task) {
         return;
     }
     bool up = task->updates.latest == TASK_RUNNING || task->updates.latest == TASK_KILLING;
+    local_restart_resume(l->restarts, task);
+    if (task->workload.restarted) up = container_dir_up(store->work_fd, task->path);
     uint32_t inner = workload_load(l, task, up);
     if (!store->rebooted && runner_adopt(l->runner, task, up, &err) == 0) {
         l->stats.adopted++;
         task->workload.pid = runner_command_pid(task, inner);
-        disk_limits_add(l->limits, task);
         checkups_add(l->checkups, task);
-        volumes_task_watched(task);
+        shim_watched(l, task);
         supervise(l, task);
         return;
     }
@@ -464,7 +497,15 @@ int lifecycle_open(const struct lifecycle_options *options, struct lifecycle **r
                                               .ctx = l};
     l->checkups = checkups_new(&checkups);
     l->networks = network_release_new(options->loop, options->store, end_take, l);
-    CHECK(l->limits && l->checkups && l->networks); /* a few hundred bytes, at the start of the process */
+    const struct local_restarts_options restarts = {.loop = options->loop,
+                                                    .store = options->store,
+                                                    .spawn = respawn,
+                                                    .on_exit = exit_take,
+                                                    .on_reportable = on_health_changed,
+                                                    .ctx = l};
+    l->restarts = local_restarts_new(&restarts);
+    CHECK(l->limits && l->checkups && l->networks &&
+          l->restarts); /* a few hundred bytes, at the start of the process */
     (void)uv_timer_init(options->loop, &l->due_timer);
     l->due_timer.data = l;
     *ret = l;
@@ -476,6 +517,7 @@ void lifecycle_close(struct lifecycle *l) {
     disk_limits_close(l->limits);
     checkups_close(l->checkups);
     network_release_close(l->networks);
+    local_restarts_close(l->restarts);
     uv_close((uv_handle_t *)&l->due_timer, NULL);
 }
 
@@ -484,10 +526,15 @@ void lifecycle_free(struct lifecycle *l) {
     disk_limits_free(l->limits);
     checkups_free(l->checkups);
     free(l->networks);
+    local_restarts_free(l->restarts);
     queue_remove(&l->due); /* The tasks outlive the heads of these queues. */
     queue_remove(&l->to_start);
     queue_remove(&l->delayed);
     free(l);
+}
+
+struct local_restarts *lifecycle_local_restarts(const struct lifecycle *l) {
+    return l->restarts;
 }
 
 const struct lifecycle_stats *lifecycle_stats(const struct lifecycle *l) {

@@ -14,6 +14,7 @@
 
 #include "agent/host/containment.h"
 #include "agent/lifecycle/host_watch.h"
+#include "agent/lifecycle/local_restart.h"
 #include "agent/lifecycle/reporter.h"
 #include "agent/store/store.h"
 #include "agent/store/task_table.h"
@@ -71,6 +72,7 @@ void lifecycle_grow_disk(struct lifecycle *l, struct instance *executor, uint64_
 /* Each second. `hurry`: the disk will be full soon. */
 void lifecycle_tick(struct lifecycle *l, bool hurry);
 
+struct local_restarts *lifecycle_local_restarts(const struct lifecycle *l);
 const struct lifecycle_stats *lifecycle_stats(const struct lifecycle *l);
 
 #endif

@@ -147,6 +147,7 @@ static bool routed_check(struct instance *task, int work_fd, uint64_t now_ms) {
 
 bool port_check_run(struct instance *task, int work_fd, uint64_t now_ms) {
     if (task->workload.state != WORKLOAD_RUNNING || task->workload.kill != KILL_NONE) return false;
+    if (!runner_watches(task)) return false; /* Its command has exited, and a restart may follow. */
     bool ran = exposed_check(task, work_fd, now_ms);
     return routed_check(task, work_fd, now_ms) || ran;
 }

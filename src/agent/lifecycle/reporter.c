@@ -8,6 +8,7 @@
 
 #include "agent/common/preparer.h"
 #include "agent/lifecycle/checkups.h"
+#include "agent/lifecycle/local_restart.h"
 #include "agent/lifecycle/port_check.h"
 #include "agent/lifecycle/step_check.h"
 #include "agent/lifecycle/task_end.h"
@@ -160,6 +161,7 @@ static int status_of(const struct reporter *r, struct instance *task, const stru
                    task_end_print(r->options.store->work_fd, task, update->state == TASK_FINISHED, &end) == 0;
     if (update->state == TASK_RUNNING) port_check_begin(task, r->options.store->work_fd);
     const struct port_report port_report = port_check_report(task, update->state);
+    uint32_t failures = 0, local_restarts = local_restart_take_count(task, &failures);
     const struct status_facts facts = {.agent_id = r->options.store->agent_id,
                                        .ip = address_of(r, task, address, sizeof address),
                                        .digest = digest_of(r, task, digest, sizeof digest),
@@ -169,6 +171,8 @@ static int status_of(const struct reporter *r, struct instance *task, const stru
                                        .image_check = update->health == HEALTH_GOOD && health && health->uses_image,
                                        .setup_step = update->state == TASK_FINISHED && step_check_passed(task),
                                        .port_report = &port_report,
+                                       .local_restarts = local_restarts,
+                                       .failures = failures,
                                        .wall_ms = clock_wall_ms(),
                                        .check = checkups_check(task),
                                        .pid = task->workload.pid,
@@ -258,8 +262,27 @@ static void health_report(struct reporter *r, struct instance *task) {
     reporter_add(r, task, &update, uuid);
 }
 
+/* Bad health follows in an update of its own, because the masters take a repeated one for exhausted retries. */
+static void restarts_report(struct reporter *r, struct instance *task) {
+    const struct health *h = checkups_health(task);
+    const struct workload_update update = {.state = TASK_RUNNING,
+                                           .reason = REASON_NONE,
+                                           .health = h && h->now == HEALTH_GOOD ? HEALTH_GOOD : HEALTH_UNKNOWN,
+                                           .text = "The agent restarted the task while no leader was reachable"};
+    uint8_t uuid[16];
+    if (!local_restart_is_reportable(task) || updates_head(&task->updates) || task->updates.latest != TASK_RUNNING)
+        return;
+    (void)checkups_take_news(task);
+    random_bytes(uuid, sizeof uuid);
+    reporter_add(r, task, &update, uuid);
+}
+
 void reporter_health(struct reporter *r, struct instance *task) {
     uint8_t uuid[16];
+    if (local_restart_is_unreported(task)) {
+        restarts_report(r, task);
+        return;
+    }
     health_report(r, task);
     if (updates_head(&task->updates) || task->updates.latest != TASK_RUNNING) return;
     /* The masters interpret a second unhealthy update as exhausted retries. */
@@ -349,7 +372,7 @@ void reporter_tick(struct reporter *r) {
     size_t position = 0, first_checked = r->next_checked;
     r->next_checked = 0;
     for (struct instance *t = task_table_next(tasks, NULL); t; t = task_table_next(tasks, t)) {
-        if (t->workload.state == WORKLOAD_PREPARING) progress_report(r, t, now);
+        if (t->workload.state == WORKLOAD_PREPARING && !t->workload.restarted) progress_report(r, t, now);
         bool has_turn = position >= first_checked && checked_ms < now + PORT_CHECKS_MS;
         if (!has_turn && position > first_checked && !r->next_checked) r->next_checked = position;
         position++;

@@ -38,6 +38,10 @@ void step_check_healthy(struct instance *task) {
     if (sockets_examine(task) == SOCKETS_NOT_LISTENING) task->step_check.verdict = SETUP_LIKELY;
 }
 
+bool step_check_is_undecided(const struct instance *task) {
+    return task->step_check.verdict == SETUP_POSSIBLE;
+}
+
 bool step_check_passed(const struct instance *task) {
     return task->step_check.verdict == SETUP_LIKELY && task->workload.kill == KILL_NONE;
 }

@@ -14,5 +14,7 @@ bool step_check_run(struct instance *task, uint64_t now_ms);
 /* Call it after each successful health check. */
 void step_check_healthy(struct instance *task);
 bool step_check_passed(const struct instance *task);
+/* Whether the task may be a setup step, but this agent has no evidence either way. */
+bool step_check_is_undecided(const struct instance *task);
 
 #endif

@@ -8,6 +8,7 @@
 #include "agent/link/orders.h"
 #include "agent/link/pull_requests.h"
 #include "agent/link/renewal.h"
+#include "agent/link/restarts.h"
 #include "base/check.h"
 #include "base/log.h"
 
@@ -71,6 +72,7 @@ static void on_welcome(void *ctx, bool rolled_back) {
     struct uplink *u = ctx;
     const struct fence *fence = &u->options.store->fence;
     engine_report_all(u->engine);
+    if (!u->closing) restarts_welcome(u->masters, u->engine);
     renewal_welcome(&u->renewal);
     if (rolled_back || u->incarnation != fence->incarnation) engine_report_again(u->engine);
     u->incarnation = fence->incarnation;
@@ -80,6 +82,7 @@ static void on_lost(void *ctx) {
     const struct uplink *u = ctx;
     if (u->volumes) volumes_leader_lost(u->volumes);
     if (u->options.images) images_leader_lost(u->options.images);
+    if (!u->closing) local_restarts_leader_lost(engine_local_restarts(u->engine));
     if (!u->closing) engine_report_all(u->engine); /* an update that waits makes the link hurry */
 }
 
@@ -118,6 +121,8 @@ static int frame_take(struct uplink *u, uint16_t type, const uint8_t *payload, s
         return renewal_take(&u->renewal, payload, len, err);
     case FRAME(LEASES):
         return leases_take(&u->leases, payload, len, err);
+    case CONCLAVE__RESTART_LINK__FRAME_TYPE__RESPONSE:
+        return restarts_response_take(u->masters, u->engine, payload, len, err);
     case FRAME(PERMIT):
         return permits_take(u->permits, payload, len, err);
     case FRAME(TASK_LIST_WANTED):

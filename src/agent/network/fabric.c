@@ -362,6 +362,33 @@ bool fabric_task_host(struct instance *task) {
     return host != NULL;
 }
 
+bool fabric_task_has_guests(const struct instance *task) {
+    const struct attached_copy *own = task->attached;
+    if (!own || own->copy.attachment->guest) return false;
+    const struct queue *all = &own->fabric->topology.copies;
+    for (const struct queue *q = all->next; q != all; q = q->next) {
+        const Conclave__Networks__Attachment *other = QUEUE_ENTRY(q, struct local_copy, in_topology)->attachment;
+        if (other->guest && other->address == own->copy.attachment->address) return true;
+    }
+    return false;
+}
+
+void fabric_task_restart(struct instance *task) {
+    struct tenant *tenant = tenant_of(task);
+    if (tenant) storage_guard_tenant_restarts(&QUEUE_ENTRY(tenant->owner, struct fabric, tenants)->storage, tenant);
+    if (!task->attached) return;
+    task->attached->answered = false;
+    follow_soon(task->attached->fabric);
+}
+
+enum storage_rules_need fabric_task_storage_rules(const struct instance *task) {
+    const struct tenant *tenant = tenant_of(task);
+    if (!tenant || !tenant->guarded) return STORAGE_RULES_NONE;
+    const struct storage_guard *guard = &QUEUE_ENTRY(tenant->owner, struct fabric, tenants)->storage;
+    if (!storage_guard_has_list(guard)) return STORAGE_RULES_UNKNOWN;
+    return storage_guard_has_servers(guard) ? STORAGE_RULES_NEEDED : STORAGE_RULES_NONE;
+}
+
 void fabric_task_ended(struct instance *task) {
     struct tenants *tenants = tenants_remove(task);
     if (tenants) forwarding_tell(QUEUE_ENTRY(tenants, struct fabric, tenants));

@@ -96,6 +96,14 @@ void fabric_task_add(struct fabric *f, struct instance *task, const struct launc
 void fabric_task_ended(struct instance *task);
 /* Sets `network_of` of a guest that is about to be spawned. Returns false if the copy that is its host has ended. */
 bool fabric_task_host(struct instance *task);
+/* Whether other copies run in the network namespace of this one. */
+bool fabric_task_has_guests(const struct instance *task);
+/* The task is about to restart in a new network namespace. It keeps its address on the networks of its stack. */
+void fabric_task_restart(struct instance *task);
+
+/* Whether the task's namespace needs rules for storage servers. That is unknown until a leader has sent their list. */
+enum storage_rules_need { STORAGE_RULES_NONE, STORAGE_RULES_NEEDED, STORAGE_RULES_UNKNOWN };
+enum storage_rules_need fabric_task_storage_rules(const struct instance *task);
 
 const struct fabric_alarm *fabric_alarms(const struct fabric *f, size_t *ret_count);
 struct fabric_stats fabric_stats(const struct fabric *f);

@@ -30,7 +30,11 @@ static void pass_schedule(struct storage_guard *g, uint64_t delay_ms) {
     if (!atomic_load(&g->closing)) (void)uv_timer_start(&g->timer, on_timer, delay_ms, 0);
 }
 
-static bool has_servers(const struct storage_guard *g) {
+bool storage_guard_has_list(const struct storage_guard *g) {
+    return g->servers != NULL;
+}
+
+bool storage_guard_has_servers(const struct storage_guard *g) {
     return g->servers && g->servers->list->n_servers;
 }
 
@@ -55,7 +59,8 @@ static void on_lookup_done(uv_work_t *work, int status) {
 }
 
 static int lookup_start(struct storage_guard *g, struct err *err) {
-    bool due = g->frames != g->frames_resolved || (has_servers(g) && clock_mono_ms() >= g->resolved_ms + LOOKUP_MS);
+    bool due = g->frames != g->frames_resolved ||
+               (storage_guard_has_servers(g) && clock_mono_ms() >= g->resolved_ms + LOOKUP_MS);
     if (!due || g->resolving) return 0;
     int rc = storage_servers_read(g->frame.data, g->frame.len, &g->resolving, err);
     if (rc) return rc;
@@ -163,7 +168,7 @@ static uint64_t tenants_serve(const struct storage_guard *g, bool new_ones, uint
 /* ---- tasks on the host network ---- */
 
 static bool host_needs_rules(const struct storage_guard *g) {
-    return has_servers(g) && g->servers->list->access_control && g->topology->marks;
+    return storage_guard_has_servers(g) && g->servers->list->access_control && g->topology->marks;
 }
 
 static bool host_is_current(const struct storage_guard *g) {
@@ -202,7 +207,7 @@ static void on_timer(uv_timer_t *timer) {
     (void)lookup_start(g, NULL);
     host_serve(g);
     bool awaits_lookup = g->frames != g->frames_resolved && clock_mono_ms() < g->received_ms + LOOKUP_WAIT_MS;
-    uint64_t delay_ms = has_servers(g) || awaits_lookup ? IDLE_MS : UINT64_MAX;
+    uint64_t delay_ms = storage_guard_has_servers(g) || awaits_lookup ? IDLE_MS : UINT64_MAX;
     if (!awaits_lookup) delay_ms = tenants_serve(g, true, delay_ms);
     delay_ms = tenants_serve(g, false, delay_ms);
     if (delay_ms != UINT64_MAX) pass_schedule(g, delay_ms);
@@ -211,6 +216,11 @@ static void on_timer(uv_timer_t *timer) {
 void storage_guard_tenant_added(struct storage_guard *g, const struct tenant *tenant) {
     if (!host_is_current(g)) host_serve(g);
     if (tenant->guarded) pass_schedule(g, 0);
+}
+
+void storage_guard_tenant_restarts(struct storage_guard *g, struct tenant *tenant) {
+    tenant->rules_version = tenant->retry_ms = 0;
+    storage_guard_tenant_added(g, tenant);
 }
 
 void storage_guard_init(struct storage_guard *g, const struct fabric_options *options, const struct topology *topology,

@@ -43,5 +43,11 @@ void storage_guard_done(struct storage_guard *g);
 /* Takes a STORAGE_SERVERS frame. */
 int storage_guard_take(struct storage_guard *g, const uint8_t *payload, size_t len, struct err *err);
 void storage_guard_tenant_added(struct storage_guard *g, const struct tenant *tenant);
+/* The tenant gets a new network namespace, which needs its rules again. */
+void storage_guard_tenant_restarts(struct storage_guard *g, struct tenant *tenant);
+
+/* Whether a leader's list is in effect, and whether it names any server. */
+bool storage_guard_has_list(const struct storage_guard *g);
+bool storage_guard_has_servers(const struct storage_guard *g);
 
 #endif

@@ -58,6 +58,10 @@ const struct tenant *tenants_add(struct tenants *t, struct instance *task, const
     return tenant;
 }
 
+struct tenant *tenant_of(const struct instance *task) {
+    return task->tenant;
+}
+
 struct tenant *tenants_next(const struct tenants *t, const struct tenant *after) {
     struct queue *next = after ? after->in_all.next : t->all.next;
     return next == &t->all ? NULL : QUEUE_ENTRY(next, struct tenant, in_all);

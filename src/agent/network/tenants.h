@@ -35,6 +35,8 @@ void tenants_done(struct tenants *t);
 const struct tenant *tenants_add(struct tenants *t, struct instance *task, const struct launch_task *launched);
 /* Returns those that it was among, or NULL if it was not added. */
 struct tenants *tenants_remove(struct instance *task);
+/* Returns NULL if the task was not added. */
+struct tenant *tenant_of(const struct instance *task);
 /* `after` NULL begins, and NULL ends. */
 struct tenant *tenants_next(const struct tenants *t, const struct tenant *after);
 

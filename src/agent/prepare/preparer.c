@@ -44,6 +44,7 @@
 #include "agent/common/disk_room.h"
 #include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
+#include "agent/common/tree.h"
 #include "agent/shim/shim.h"
 #include "base/text_file.h"
 #include "wire/container_values.h"
@@ -187,13 +188,33 @@ static void working_directory_provide(const struct preparer *p) {
         (void)path_make(path_open(AT_FDCWD, p->image, O_PATH, 0), real, false, &(struct job_user){0});
 }
 
+/* A restarted task runs the same build as before, even if it looked a tag up then. It gets a new writable layer, like
+ * the copy that the masters would start. */
+static int previous_run_clear(struct job *job, struct err *err) {
+    static Conclave__Prepare__Order order;
+    static char digest[2 * IMAGE_DIGEST_TEXT];
+    order = *job->order;
+    if (text_file_read(job->dir_fd, PREPARER_DIGEST, digest, sizeof digest) && image_digest_valid(digest))
+        order.image_digest = digest;
+    job->order = &order;
+    job->step = "remove the files of the previous run";
+    (void)unlinkat(job->dir_fd, RUNTIME_BUNDLE, AT_REMOVEDIR);
+    int task_fd = path_open(AT_FDCWD, text_of("%s/..", order.sandbox), O_RDONLY | O_DIRECTORY, 0);
+    if (task_fd < 0) return err_sys(err, errno, "opening the task's directory");
+    int rc = tree_remove(task_fd, TASK_LAYER, err);
+    (void)close(task_fd);
+    return rc;
+}
+
 static int prepare(struct preparer *p, struct err *err) {
     int rc = job_open(&p->job, err);
+    bool restarted = rc == 0 && faccessat(p->job.dir_fd, PREPARER_RESTARTED, F_OK, 0) == 0;
     if (rc == 0) rc = secrets_read(&p->job, err);
     bool mounts = rc == 0 && container_needs_mounts(&p->job.request);
     if (mounts) rc = host_view_enter(p, err);
+    if (rc == 0 && p->job.request.image && restarted) rc = previous_run_clear(&p->job, err);
     if (rc == 0 && p->job.request.image) rc = image_get(p, err);
-    if (rc == 0 && p->job.order->command->n_uris) rc = uris_fetch(p, err);
+    if (rc == 0 && p->job.order->command->n_uris && !restarted) rc = uris_fetch(p, err); /* The sandbox is kept. */
     if (rc || !mounts) return rc;
     rc = network_join(p, err);
     if (rc == 0 && p->job.order->confined) rc = link_local_bar(&p->job, err);

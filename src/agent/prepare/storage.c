@@ -154,7 +154,8 @@ static bool is_mounted(const char *point) {
 static int storage_mount(const struct job *job, const Storage *storage, const char *point, struct err *err) {
     struct mounting m = {storage, point, kernel_options(storage), memfd_create("mount", MFD_CLOEXEC)};
     job_progress(job, text_of("Mounting the volume %s from shared storage", storage->name));
-    if (m.output < 0 || mkdir(point, 0700) != 0) return err_sys(err, errno, "creating the mount point");
+    if (m.output < 0 || (mkdir(point, 0700) != 0 && errno != EEXIST))
+        return err_sys(err, errno, "creating the mount point");
     int rc = tool_run(
         &(struct tool){
             .argv = ARGV("mount"), .run = m.options ? kernel_mount : program_exec, .ctx = &m, .seconds = MOUNT_SECONDS},

@@ -25,6 +25,7 @@
  * Two guards make a second start impossible: the lock (a second shim at the same time exits), and the marker (a later
  * shim finds it and exits). The marker is not fsynced: it survives the end of agent and shim without that. After a
  * reboot the agent's journal, which was synced before the shim was spawned, says that this launch may have started.
+ * Only the agent lifts the second guard, by renaming the marker for a local restart (lifecycle/restart_files.h).
  *
  * Orders are signals, which need no connection and so survive the agent:
  *   SIGTERM  pass the task's stop signal, usually SIGTERM, to its first process (stop.h) or to all of them

@@ -11,6 +11,7 @@
  *   exit     exit record                                     shim, or the agent where it was killed
  *   holder   its shim's process, if it has named volumes     agent (holder.h)
  *   lease    until when it may run, if it is exclusive       agent (lease_file.h)
+ *   restart  its restart policy, if it is a ready copy       agent (lifecycle/restart_files.h)
  *   tasks/   a directory for each task                       agent (task_dir.h)
  *
  * A container that needs preparing has further files (preparer.h).

@@ -21,6 +21,7 @@ struct attached_copy;
 struct checkup;
 struct disk_walk;
 struct health;
+struct local_restart;
 struct member;
 struct task_check;
 struct tenant;
@@ -41,6 +42,7 @@ struct task_supervising {  /* lifecycle.c */
     struct queue in_start; /* The task waits for the journal before its shim is spawned. */
     struct queue in_due;   /* The task has a deadline: a step of its kill, or its completion time. */
     int shim_signal;       /* The signal that killed its shim. 0 if none did, or if that is unknown. */
+    bool is_metered;       /* disk_limits_add was called. */
 };
 
 struct task_delivering {                 /* reporter.c */
@@ -100,6 +102,8 @@ struct instance {
     bool has_image, own_network, confined;
     bool has_volumes;           /* It mounts a named volume, or a host path that is not a system path. */
     bool replaceable;           /* It is a copy of a service without volumes, which can run anywhere. */
+    bool restartable;           /* It is a copy of a service that the leader may let the agent restart. */
+    bool needs_secrets;         /* It cannot start without a frame SECRETS. */
     bool has_storage;           /* It mounts shared storage. */
     bool custom_executor;       /* It gets SHUTDOWN instead of SIGTERM. */
     struct task_parent *parent; /* owned; NULL: it belongs to no executor */
@@ -122,12 +126,13 @@ struct instance {
     struct task_checking checking;
     struct task_listening listening;
     struct task_step_check step_check;
-    struct queue in_release;        /* The task waits until its network can be released. */
-    struct watch *watch;            /* The runner's watch of the shim, or NULL if there is no shim. */
-    struct volume_claim *claim;     /* The claim on named volumes until the task ends, or NULL. */
-    struct attached_copy *attached; /* Its place on the networks of a stack until it ends, or NULL. */
-    struct tenant *tenant;          /* The same on the host's network. */
-    struct member *member;          /* The task's place in its executor, or NULL. */
+    struct queue in_release;             /* The task waits until its network can be released. */
+    struct watch *watch;                 /* The runner's watch of the shim, or NULL if there is no shim. */
+    struct volume_claim *claim;          /* The claim on named volumes until the task ends, or NULL. */
+    struct attached_copy *attached;      /* Its place on the networks of a stack until it ends, or NULL. */
+    struct tenant *tenant;               /* The same on the host's network. */
+    struct local_restart *local_restart; /* What a restart without a leader needs, or NULL. */
+    struct member *member;               /* The task's place in its executor, or NULL. */
 };
 
 struct kept { /* the directory of an ended, forgotten task */

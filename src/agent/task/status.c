@@ -10,6 +10,7 @@
 #include "wire/container_values.h"
 #include "wire/executor_info.h"
 #include "wire/protobuf.h"
+#include "wire/restart/labels.h"
 #include "wire/utf8.h"
 
 #define REASON(name) MESOS__V1__TASK_STATUS__REASON__REASON_##name
@@ -50,8 +51,8 @@ static void given_copy(Mesos__V1__TaskStatus *s, const Mesos__V1__TaskStatus *gi
 
 struct status_labels {
     Mesos__V1__Labels all;
-    Mesos__V1__Label items[7 + PORT_FACTS], *list[7 + PORT_FACTS];
-    char exit_status[12], numbers[PORT_FACTS][8];
+    Mesos__V1__Label items[9 + PORT_FACTS], *list[9 + PORT_FACTS];
+    char exit_status[12], local_restarts[12], failures[12], numbers[PORT_FACTS][8];
 };
 
 static void label_add(struct status_labels *l, const char *key, const char *value) {
@@ -78,6 +79,12 @@ static Mesos__V1__Labels *labels_make(const struct workload_update *update, cons
     if (facts->image_check) label_add(room, LABEL_IMAGE_CHECK, "true");
     if (facts->setup_step) label_add(room, LABEL_SETUP_STEP, "true");
     if (facts->host_paths) label_add(room, LABEL_HOST_PATHS, facts->host_paths);
+    if (facts->local_restarts) {
+        (void)snprintf(room->local_restarts, sizeof room->local_restarts, "%u", facts->local_restarts);
+        (void)snprintf(room->failures, sizeof room->failures, "%u", facts->failures);
+        label_add(room, LABEL_LOCAL_RESTARTS, room->local_restarts);
+        label_add(room, LABEL_LOCAL_FAILURES, room->failures);
+    }
     for (enum port_fact fact = 0; facts->port_report && fact < PORT_FACTS; fact++) {
         if (!facts->port_report->numbers[fact]) continue;
         (void)snprintf(room->numbers[fact], sizeof room->numbers[fact], "%u", facts->port_report->numbers[fact]);

@@ -25,6 +25,7 @@ struct status_facts {
     bool setup_step;                       /* reported as LABEL_SETUP_STEP */
     const char *host_paths;                /* the value of LABEL_HOST_PATHS, or NULL */
     const struct port_report *port_report; /* or NULL */
+    uint32_t local_restarts, failures;     /* wire/restart/labels.h; reported only if the first is not 0 */
     uint64_t wall_ms;
     const struct task_check *check;    /* or NULL */
     uint32_t pid;                      /* of the command; 0: not known */

@@ -90,6 +90,14 @@ uint32_t workload_unstarted_state(bool batch) {
     return batch ? TASK_DROPPED : TASK_FAILED;
 }
 
+void workload_restart(struct workload *w, bool prepared) {
+    CHECK(w->state != WORKLOAD_ACCEPTED && w->state != WORKLOAD_ENDED && w->kill == KILL_NONE && !w->batch);
+    w->state = prepared ? WORKLOAD_PREPARING : WORKLOAD_STARTING;
+    w->restarted = true;
+    w->up_ms = 0;
+    w->pid = 0;
+}
+
 void workload_announce(struct workload *w, struct workload_change *ret) {
     CHECK(w->state == WORKLOAD_RUNNING && w->unannounced);
     w->unannounced = false;
@@ -188,7 +196,7 @@ bool workload_step(struct workload *w, enum workload_event event, const struct w
         w->up_ms = o->at_ms;
         w->pid = o->pid;
         w->unannounced = w->batch;
-        if (!w->batch) (void)update_add(ret, TASK_RUNNING, REASON_NONE);
+        if (!w->batch && !w->restarted) (void)update_add(ret, TASK_RUNNING, REASON_NONE);
         break;
     case WORKLOAD_EXITED:
         exit_update(w, &o->exit, ret);

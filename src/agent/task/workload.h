@@ -16,6 +16,9 @@
  * Updates that come out: RUNNING once, when the command has been exec'd, then exactly one terminal state. TASK_STARTING
  * costs a commit, so only a preparation that takes long reports it (reporter.h).
  *
+ * A copy that the agent restarts (lifecycle/local_restart.h) returns to STARTING or PREPARING by workload_restart.
+ * Its next UP makes no update.
+ *
  * The task of a batch differs, because its last state decides whether it runs again:
  *   - RUNNING waits for workload_announce, so a short task has one update.
  *   - If the host keeps it from starting, it is TASK_DROPPED and has not failed.
@@ -100,6 +103,7 @@ struct workload {
     enum workload_kill_cause kill;   /* the first cause stays */
     bool knows_gone;                 /* a halt ends it as TASK_GONE, and not as TASK_LOST */
     bool batch;                      /* it has LABEL_BATCH */
+    bool restarted;                  /* this is not the first run of its command */
     bool unannounced;                /* it runs, and no update says so yet */
     uint64_t kill_since_ms;          /* when the stop signal is due; that of a halt may lie ahead */
     uint64_t kill_grace_ms;          /* repeated kills may only shorten it */
@@ -128,6 +132,8 @@ void workload_init(struct workload *w);
  * signal); *ret is then empty. */
 bool workload_step(struct workload *w, enum workload_event event, const struct workload_outcome *outcome,
                    struct workload_change *ret);
+/* Begins another run of a task whose command has ended, and whose end was not reported. */
+void workload_restart(struct workload *w, bool prepared);
 /* Makes the TASK_RUNNING of a workload that is `unannounced`. */
 void workload_announce(struct workload *w, struct workload_change *ret);
 /* The state of a task that has not started for a fault of its host. */

@@ -200,7 +200,7 @@ static const char *note_text(const CopyRow *copy, char ret[CELL_BYTES]) {
             return cell_printf(ret, "may have run twice; %s: %s", copy->ends[i]->task, copy->ends[i]->message);
     if (service_copy_ended(copy)) return end;
     if (replaces_lost(copy)) return cell_printf(ret, "replaces %s, which was lost", copy->ends[0]->task);
-    if (copy->failures) return cell_printf(ret, "restart %u; %s", copy->failures, end);
+    if (copy->failures) return cell_printf(ret, "restart %u%s%s", copy->failures, *end ? "; " : "", end);
     return copy->fence ? cell_printf(ret, "exclusive; fence %" PRIu64, copy->fence) : NULL;
 }
 

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "conclave/restart_link.pb-c.h"
 #include "net/link_channel.h"
 #include "scheduler/agents/batch_task.h"
 #include "scheduler/agents/hello.h"
@@ -268,6 +269,8 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
         agents_key_take(a, l, payload, len, &arena);
     else if (type == FRAME(LEASES_WANTED) && ours)
         agents_leases_take(a, l, payload, len);
+    else if (type == CONCLAVE__RESTART_LINK__FRAME_TYPE__REQUEST && ours)
+        agents_restart_request_take(a, l, payload, len, &arena);
     else if (type == FRAME(LOOKUP) && ours)
         agents_lookup_take(a, l, payload, len, &arena);
     else if (type == FRAME(CERTIFICATE_HELD) && ours)

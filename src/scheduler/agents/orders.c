@@ -184,8 +184,7 @@ void agents_list_ask(struct agents *a, struct agent_link *l) {
 }
 
 /* An agent without the capability gets no values. It refuses a task that names secrets, as it always did. */
-static void secret_payload_send(struct agents *a, struct agent_link *l, const struct task *task,
-                                Conclave__Log__LaunchId *id) {
+void agents_secrets_send(struct agents *a, struct agent_link *l, const struct task *task, Conclave__Log__LaunchId *id) {
     const struct state *state = a->lead->state;
     struct secret_payload secrets;
     if (!(l->capabilities & CAPABILITY_HOLDS_SECRETS) ||
@@ -297,7 +296,7 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     launch.attachment = attachment_of(a->lead->state, task, &arena);
     (void)agents_image_task_note(a, task);
     agents_storage_serve(a, l);
-    secret_payload_send(a, l, task, &id);
+    agents_secrets_send(a, l, task, &id);
     launch_send(a, l->link, task, &launch);
     arena_done(&arena);
     agents_expect(a, l);

@@ -21,6 +21,7 @@
  *   pull_requests.c  images that agents pull in advance
  *   networks.c   the views of networks that an agent holds, and is sent
  *   leases.c     the leases of exclusive copies are granted, and found to have ended
+ *   restart_policies.c  the policies by which agents restart copies without a leader
  *   census.c     what alarms and metrics count over all agents
  *   absent.c     what time does to agents: those that stay away, and drained ones
  *   machine_probes.c  whether the machine of a silent agent is down
@@ -237,6 +238,7 @@ struct agent_link {
     bool ephemeral;             /* of its Hello */
     bool has_zone;              /* likewise */
     bool confirming;            /* its LEASES_WANTED waits for a majority of masters */
+    bool confirming_exit;       /* the same for its conclave.restart_link.Request */
     bool reports_dropped;       /* during a probation; a new Hello makes the agent repeat them */
     bool path_probed;           /* the leader is announced on this standby link only after a Pong */
     bool saw_lost_entries;      /* by its Hello; the next Welcome tells it */
@@ -654,6 +656,11 @@ void agents_leases_take(struct agents *a, struct agent_link *l, const uint8_t *p
 /* Proposes a LeaseEnd for the locks whose leases have certainly ended. */
 void agents_leases_tick(struct agents *a);
 
+/* ---- restart_policies.c ---- */
+
+void agents_restart_request_take(struct agents *a, struct agent_link *l, const uint8_t *payload, size_t len,
+                                 struct arena *arena);
+
 /* ---- lookup.c ---- */
 
 /* Answers a LOOKUP frame, unless lookups have used up their share of the thread. */
@@ -731,6 +738,8 @@ Conclave__Link__Fence agents_fence(const struct leader *lead);
 Conclave__Log__LaunchId agents_launch_id(struct launch_id id);
 /* Asks for the agent's task list. Launches and kills wait until it is merged. */
 void agents_list_ask(struct agents *a, struct agent_link *l);
+/* Sends the frame SECRETS if the task has any. The next frame in the bulk lane must be the one that needs them. */
+void agents_secrets_send(struct agents *a, struct agent_link *l, const struct task *task, Conclave__Log__LaunchId *id);
 /* Sends the list of storage servers, unless the agent has the current one. */
 void agents_storage_serve(struct agents *a, struct agent_link *l);
 /* The same orders on a given link, also for tasks that the state does not have. */

@@ -6,6 +6,7 @@
 #include "scheduler/apply/services/apply_services.h"
 #include "scheduler/apply/services/apply_stacks.h"
 #include "scheduler/state/services/builds.h"
+#include "scheduler/state/services/local_restarts.h"
 #include "scheduler/state/services/setup_steps.h"
 #include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/shutdown.h"
@@ -105,8 +106,7 @@ static void copy_ended(struct apply *a, struct slot *slot, const struct task *ta
     if (service->job && end == SLOT_FINISHED) service_change(a->state, service->number)->success_wall_ms = a->wall_ms;
     if (service->job && end == SLOT_FINISHED && state_config(a->state)->level >= 2)
         version_change(a->state, slot->version)->succeeded = true;
-    if (service->phase != SERVICE_UPDATING || slot->version != service->version || version->policy.update.retries)
-        return;
+    if (!slot_exit_fails_update(a->state, slot)) return;
     if (end == SLOT_FAILED || (end == SLOT_FINISHED && stays_up && !slot->rested)) {
         char why[STATE_ID_MAX + 64];
         snprintf(why, sizeof why, "%s %s", task->id,
@@ -192,6 +192,17 @@ static void guests_kill(struct apply *a, const struct service *service, const st
     }
 }
 
+/* The agent has restarted the slot's copy, which must now prove itself as a new copy would. */
+static void local_restarts_follow(struct apply *a, struct slot *slot, const struct task *task, uint32_t failures) {
+    slot->failures = failures;
+    slot->ready_ms = 0;
+    slot->checked = false;
+    if (!failures || !slot_exit_fails_update(a->state, slot)) return;
+    char why[STATE_ID_MAX + 64];
+    snprintf(why, sizeof why, "%s exited", task->id);
+    update_fail(a, state_service(a->state, slot->service), task->number, why);
+}
+
 static void copy_follow(struct apply *a, struct task *task) {
     const struct slot *found = state_slot_of_task(a->state, task->number);
     bool killed = task->kill_wanted || (task->state == TASK_KILLED && task->mesos_reason != MESOS_REASON_NONE);
@@ -200,6 +211,8 @@ static void copy_follow(struct apply *a, struct task *task) {
     bool spent = !check.only && retries_spent(found, task);
     bool ails_with_others =
         (found->unhealthy || found->recovering) && service->counts.ailing > 1 && service_in_outage(service);
+    const struct local_restarts_report restarts = local_restarts_reported(a->state, task);
+    if (restarts.count) service_change(a->state, service->number)->restarts += restarts.count;
     if (task->unacked) apply_acknowledge(a, task);
     if (task->number == found->lost_task) copy_unlist(a, task);
     if (task->number != found->task && task->number != found->old_task) return;
@@ -213,6 +226,7 @@ static void copy_follow(struct apply *a, struct task *task) {
     struct slot *slot = slot_change(a->state, found->number);
     uint64_t window_ms = state_version(a->state, slot->version)->policy.restart.window_ms;
     bool job = service->job; /* a long run that fails must still use up its attempts */
+    if (restarts.count && task->number == slot->task) local_restarts_follow(a, slot, task, restarts.failures);
     if (check.passed) slot->checked = true;
     if (spent) slot->spent_ms = slot_time(a->state->cluster_ms);
     if (!job && slot->ready_ms && a->state->cluster_ms >= time_add(slot->ready_ms, window_ms)) slot->failures = 0;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "wire/restart/backoff.h"
 #include "scheduler/state/services/service_change.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/services/slot_phase.h"
@@ -153,11 +154,8 @@ bool slot_restarts(const struct state *state, const struct slot *slot, enum slot
 }
 
 uint64_t restart_delay_ms(const struct policy *policy, uint32_t failures) {
-    uint64_t delay_ms = policy->restart.delay_ms, most_ms = policy->restart.max_delay_ms;
-    if (delay_ms > most_ms) return delay_ms;
-    for (; failures > 0 && delay_ms < most_ms && policy->restart.growth_percent > 100; failures--)
-        delay_ms = delay_ms * policy->restart.growth_percent / 100;
-    return delay_ms < most_ms ? delay_ms : most_ms;
+    return backoff_delay_ms(policy->restart.delay_ms, policy->restart.growth_percent, policy->restart.max_delay_ms,
+                            failures);
 }
 
 bool service_in_outage(const struct service *service) {
