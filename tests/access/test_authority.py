@@ -496,7 +496,8 @@ def test_authors_outlast_the_audit_log_and_their_users(bed):
         bed.cli("user", "rm", name)
     leader = bed.leader()
     for number in range(AUDIT_ENTRIES):
-        assert request(leader, "PUT", "/conclave/v1/secrets/noise", json.dumps({"text": str(number)}).encode())[0] == 200
+        body = json.dumps({"text": str(number)}).encode()
+        assert request(leader, "PUT", "/conclave/v1/secrets/noise", body)[0] == 200
     assert {entry["action"] for entry in bed.get("audit")["entries"]} == {"secret_set"}
     refused(bed, "squatter", "--image", "images.conclave/traefik:4")
     proxy_up(bed, "--image", CONTAINER["image"])

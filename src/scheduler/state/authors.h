@@ -12,7 +12,7 @@
 
 /* Whether the user controls the hosts through this role now. A removed user does not. */
 bool author_is_privileged(const struct state *state, const char *author, const char *role);
-/* Whether a privileged user is behind the service. A version without a recorded author gets the benefit of the doubt. */
+/* Whether a privileged user is behind the service. A version without a recorded author is trusted. */
 bool service_is_trusted(const struct state *state, const struct service *service);
 /* Whether only privileged users may change the volumes of this name: a service with x-all-networks writes one of them,
  * or the name is that of the proxy's volume, and the cluster has had a proxy. */

@@ -7,7 +7,8 @@
 #include "scheduler/api/call.h"
 
 /* Returns ERR_EXISTS, and names the user, if the put would give either of them a tenant's secret or image for the first
- * time, or make the proxy share its volume with a tenant's service. The argument `adopt` permits that. Other services pass. */
+ * time, or make the proxy share its volume with a tenant's service. The argument `adopt` permits that.
+ * Other services pass. */
 int proxy_inputs_check(const struct call *call, const Conclave__Log__ServicePut *put, struct err *err);
 
 #endif
