@@ -135,6 +135,10 @@ int replica_propose(struct replica *r, const uint8_t *command, size_t len, void 
     return proposals_add(&r->proposals, command, len, ticket);
 }
 
+bool replica_is_catching_up(const struct replica *r) {
+    return admission_non_voting(&r->admission);
+}
+
 bool replica_may_grow(const struct replica *r) {
     CHECK_MAGIC(r, REPLICA_MAGIC);
     return disk_space_may_grow(&r->space);
@@ -232,6 +236,7 @@ static void teardown_last(struct replica *r) {
     applier_close(&r->applier, &unapplied);
     proposals_close(&r->proposals, &unapplied);
     reads_fail(&r->reads, ERR_CLOSED);
+    repair_done(&r->repair);
     member_change_close(&r->change);
     if (r->local.guard) guard_free(r->local.guard);
     core_heap_drain();
@@ -345,7 +350,11 @@ static int open_store(struct replica *r, const struct replica_config *config, st
     if (rc == 0) rc = history_open(&r->history, r->disk, &r->admission.known_nodes.identity, err);
     if (rc == 0) rc = open_hold(r, config, err);
     if (rc != 0) return rc;
-    struct store_config store = {.disk = r->disk, .node_id = config->node_id, .segment_bytes = config->segment_bytes};
+    struct store_config store = {.disk = r->disk,
+                                 .node_id = config->node_id,
+                                 .segment_bytes = config->segment_bytes,
+                                 .repairs_itself = true,
+                                 .data_dir = config->data_dir};
     memcpy(store.cluster_id, config->cluster_id, sizeof store.cluster_id);
     replica_listen_to_store(r, &store);
     return store_open(&store, &r->local.store, err);
@@ -434,8 +443,12 @@ static int open_core(struct replica *r, const struct replica_config *config, str
     if (rc != 0) return rc;
     rc = guard_start(l->guard);
     if (rc != 0) return open_error(r, rc, "loading the log", err);
+    struct store_stats loaded;
+    store_stats(l->store, &loaded);
+    if (loaded.reinstalled) history_forget_applied(&r->history);
     admission_start(&r->admission);
-    return applier_restore_first(&r->applier, err);
+    rc = repair_start(&r->repair, err);
+    return rc == 0 ? applier_restore_first(&r->applier, err) : rc;
 }
 
 static void init(struct replica *r, uv_loop_t *loop, const struct replica_config *config,
@@ -456,7 +469,8 @@ static void init(struct replica *r, uv_loop_t *loop, const struct replica_config
     history_init(&r->history, l, &r->applier);
     snapshot_files_init(&r->snapshot_files, l, &r->history);
     data_directory_init(&r->directory, l);
-    admission_init(&r->admission, l, &r->history, &r->directory);
+    repair_init(&r->repair, l, &r->history, &r->membership);
+    admission_init(&r->admission, l, &r->history, &r->directory, &r->repair);
     peer_healths_init(&r->healths, l, &r->applier);
     pace_init(&r->pace, l, &r->healths);
     health_monitor_init(&r->monitor, l, &r->healths, &r->pace);
@@ -498,7 +512,7 @@ int replica_open(uv_loop_t *loop, const struct replica_config *config, const str
     compare_members(r, config);
     CHECK(uv_check_start(&r->check, on_turn) == 0);
     local_wake(&r->local);
-    if (core_members(core)->n == 0)
+    if (core_members(core)->n == 0 && store_non_voting(r->local.store) == 0)
         log_event(LOG_INFO, "waiting_to_be_added", "node=%" PRIu64 " listen=%s", config->node_id, config->listen);
     log_event(LOG_INFO, "replica_open",
               "node=%" PRIu64 " listen=%s term=%" PRIu64 " last=%" PRIu64 " snapshot=%" PRIu64, config->node_id,

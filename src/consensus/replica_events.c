@@ -56,6 +56,7 @@ static bool on_tick(void *ctx, uint64_t now_ms) {
     reads_tick(&r->reads);
     history_tick(&r->history, now_ms);
     admission_tick(&r->admission);
+    if (admission_takes_part(&r->admission)) repair_tick(&r->repair, now_ms);
     health_monitor_tick(&r->monitor, own_status(r), r->space.level, now_ms);
     return admission_ticks(&r->admission);
 }
@@ -105,9 +106,12 @@ static void on_dead(void *ctx, uint64_t id) {
     if (local_runs(&r->local)) guard_peer_dead(r->local.guard, id);
 }
 
+/* A master that declares a loss shows only that its term has not gone back. Peers admit it unless they know that it had
+ * entries of a later term, which proves that its directory is an older copy (history.h). */
 static struct log_place on_end(void *ctx) {
     struct replica *r = of(ctx);
-    if (r->local.hold || admission_non_voting(&r->admission)) return (struct log_place){0};
+    if (r->local.hold) return (struct log_place){0};
+    if (admission_non_voting(&r->admission)) return (struct log_place){1, core_term(&r->local.core) + 1};
     return history_end(&r->history);
 }
 
@@ -163,6 +167,7 @@ static void on_pinged(void *ctx, uint64_t id, const struct peer_health *health) 
 static void on_note(void *ctx, uint64_t id, const uint8_t *data, size_t len) {
     struct replica *r = of(ctx);
     if (health_monitor_is_probe(data, len) || handover_receive(&r->handover, data, len)) return;
+    if (repair_receive(&r->repair, id, data, len)) return;
     if (local_runs(&r->local) && r->local.app.note) r->local.app.note(r->local.app.ctx, id, data, len);
 }
 
@@ -230,8 +235,9 @@ static int on_first_entry(void *ctx, uint64_t term, struct raft_buffer *ret) {
 }
 
 /* A reinstalled node may have only the beginning of the log so far, from the time when it was the only voter. */
-static bool may_lead(void *ctx) {
-    return store_non_voting(of(ctx)->local.store) == 0;
+static bool has_lost_entries(void *ctx) {
+    const struct store *store = of(ctx)->local.store;
+    return store && store_non_voting(store) != 0;
 }
 
 static void on_changed(void *ctx, const struct guard_view *view) {
@@ -270,7 +276,7 @@ void replica_listen_to_guard(struct replica *r, struct guard_config *ret) {
     ret->store_vote = on_vote;
     ret->pace = on_pace;
     ret->first_entry = on_first_entry;
-    ret->may_lead = may_lead;
+    ret->has_lost_entries = has_lost_entries;
     ret->changed = on_changed;
     ret->fatal = on_guard_fatal;
 }

@@ -10,6 +10,7 @@
  *   reads          linearizable reads
  *   history        whether the others have what was applied here, and what they had
  *   directory      whether our data directory is still there
+ *   repair         the log rebuilt without a leader, after damage on several masters
  *   admission      whether this node may take part: new, wiped and reinstalled directories
  *   healths        what the members tell of themselves; whether their states agree
  *   pace           how long their syncs and round trips take
@@ -51,6 +52,7 @@
 #include "consensus/replica/peer_healths.h"
 #include "consensus/replica/proposals.h"
 #include "consensus/replica/reads.h"
+#include "consensus/replica/repair.h"
 #include "consensus/replica/scrubber.h"
 #include "consensus/replica/snapshot_files.h"
 #include "consensus/replica/snapshots.h"
@@ -72,6 +74,7 @@ struct replica {
     struct handover handover;
     struct history history;
     struct data_directory directory;
+    struct repair repair;
     struct admission admission;
     struct peer_healths healths;
     struct pace pace;

@@ -149,6 +149,7 @@ void replica_alarms(struct replica *r, struct alarms *ret) {
     peer_healths_alarms(&r->healths, ret);
     health_monitor_alarms(&r->monitor, ret);
     admission_alarms(&r->admission, ret);
+    repair_alarms(&r->repair, ret);
     history_alarms(&r->history, ret);
 }
 

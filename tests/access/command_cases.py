@@ -7,7 +7,8 @@ or would destroy the cluster must get the cluster's own refusal."""
 
 OFFLINE = """
     init, master, agent, clone reset, clone adopt, stop-tasks, upgrade convert, config check, log verify, logout,
-    import marathon, snapshot inspect, snapshot verify, snapshot restore, recover plan, recover apply, completion,
+    import marathon, snapshot inspect, snapshot verify, snapshot restore, recover plan, recover apply,
+    recover accept-loss, completion,
     manual, cert ca, cert master, cert agent, cert show, context ls, context use, context rm, dev, dev up, dev status,
     dev kill, dev stop, dev pause, dev resume, dev down, dev clean, compose, compose version, compose config
 """

@@ -7,10 +7,38 @@
 #include "consensus/peers/peer_codec.h"
 #include "consensus/peers/peer_members.h"
 #include "consensus/peers/peer_whereabouts.h"
+#include "consensus/replica/repair_note.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+/* A plan that is made from a peer's report moves toward its goal. */
+static void repair_note_try(const uint8_t *data, size_t size) {
+    static struct repair_report report;
+    static const struct entry_runs own = {.items = {{1, 3, 1, 0}, {4, 4, 2, 1}}, .n = 2};
+    const struct entry_runs *source = &report.runs;
+    const enum repair_note_kind kind = repair_note_kind(data, size);
+    struct raft_message message;
+    struct entry_run wanted;
+    struct chain_step step;
+    struct buf again;
+    buf_init(&again, REPAIR_NOTE_MAX);
+    if (kind == REPAIR_NOTE_REPORT && repair_report_decode(data, size, &report)) {
+        repair_report_encode(&report, &again);
+        if (chain_plan(&(struct chain_log){&own, 2}, &source, 1, &step))
+            CHECK(step.prev.index >= 2 && step.prev.index < step.last && step.last <= step.goal.index);
+    }
+    if (kind == REPAIR_NOTE_REQUEST && repair_request_decode(data, size, &wanted))
+        repair_request_encode(&wanted, &again);
+    if (kind == REPAIR_NOTE_ENTRIES && repair_entries_decode(data, size, &message)) {
+        repair_entries_encode(&message.append_entries, &again);
+        peer_message_free(&message);
+    }
+    CHECK(again.len == 0 || (again.len == size && memcmp(again.data, data, size) == 0));
+    buf_done(&again);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    repair_note_try(data, size);
     struct peer_hello hello;
     if (peer_hello_decode(data, size, &hello) == 0) {
         uint8_t again[PEER_HELLO_BYTES];

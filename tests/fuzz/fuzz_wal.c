@@ -10,7 +10,9 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "consensus/log/fragments.h"
 #include "consensus/log/progress.h"
+#include "consensus/log/proof.h"
 #include "consensus/log/wal_scan.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -82,6 +84,31 @@ static void progress_try(const uint8_t *data, size_t size) {
     CHECK(progress_member_of(&p, 7, 8) != NULL);
 }
 
+/* Every entry of a run can be read. */
+static void fragments_try(struct disk *disk, const struct identity *identity) {
+    static struct entry_runs runs;
+    struct fragments f;
+    runs.n = 0;
+    CHECK(fragments_read(disk, identity, (struct fragment_files){.current = true}, &f, NULL) == 0);
+    fragments_add_runs(&f, &runs);
+    for (const struct entry_run *run = runs.items; run < runs.items + runs.n; run++) {
+        CHECK(run->first > 0 && run->first <= run->last && run->prev_term <= run->term);
+        for (uint64_t index = run->first; index <= run->last; index++)
+            CHECK(fragments_entry(&f, (struct log_place){index, run->term}) != NULL);
+    }
+    fragments_done(&f);
+}
+
+/* Arbitrary bytes in one slot do not hide the proof in the other. */
+static void proof_try(struct disk *disk, const struct identity *identity, const uint8_t *data, size_t size) {
+    uint8_t blocks[2 * DISK_BLOCK] = {0};
+    struct log_proof found;
+    memcpy(blocks + DISK_BLOCK, data, size < DISK_BLOCK ? size : DISK_BLOCK);
+    CHECK(disk_replace(disk, PROGRESS_FILE, blocks, sizeof blocks, NULL) == 0);
+    CHECK(proof_write(disk, identity, &(struct log_proof){.group = 5, .slot = 1}, NULL) == 0);
+    CHECK(proof_read(disk, identity, &found, NULL) == 0 && found.group >= 5);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     progress_try(data, size);
     static uint8_t segment[SEGMENT];
@@ -100,6 +127,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         CHECK(scan.offset <= SEGMENT && scan.offset % DISK_BLOCK == 0);
         wal_scan_done(&scan);
     }
+    struct identity identity = {.node_id = 1, .directory = 1};
+    memcpy(identity.cluster_id, cluster, sizeof cluster);
+    fragments_try(sim_disk_face(disk), &identity);
+    proof_try(sim_disk_face(disk), &identity, data, size);
     sim_disk_free(disk);
     return 0;
 }

@@ -4,7 +4,7 @@
 
 One cluster of three masters writes a log of some segments, two snapshots and votes, then stops. Every case below damages a
 copy of one master's directory; a master that was started on it while it is damaged must refuse with exit 4 and name file, offset
-and remedy, unless the damage can be repaired from what is there, and `conclave log verify` must find it in every case."""
+and remedy, unless the damage can be repaired, and `conclave log verify` must find it in every case."""
 import json
 import os
 import pathlib
@@ -72,11 +72,26 @@ class Directories:
 
     def start(self, directory: pathlib.Path, **changed) -> subprocess.CompletedProcess:
         """The first master on another directory; it is to end by itself."""
-        arguments = list(self.node.arguments[1:])
-        arguments[arguments.index("--data-dir") + 1] = str(directory)
+        arguments = self._arguments(directory)[1:]
         for name, value in changed.items():
             arguments[arguments.index("--" + name.replace("_", "-")) + 1] = value
         return conclave(*arguments)
+
+    def _arguments(self, directory: pathlib.Path) -> list:
+        arguments = list(self.node.arguments)
+        arguments[arguments.index("--data-dir") + 1] = str(directory)
+        return arguments
+
+    def awaits_repair(self, directory: pathlib.Path) -> None:
+        """The first master sets the log of this directory aside, and does not vote."""
+        node = Node(directory.name, self.node.host, WHERE, self._arguments(directory))
+        node.start()
+        try:
+            wait_until("CATCHING_UP", 30, lambda: "CATCHING_UP" in str(self.cluster.status(node).get("alarms")))
+            check(any(directory.glob("aside-1-log-*")), "the log was not set aside")
+        finally:
+            node.kill()
+            node.reap()
 
 
 def flip(file: pathlib.Path, *offsets: int) -> None:
@@ -179,7 +194,7 @@ def damages(f: Directories) -> list:
     rows = [("the identity", "identity", [20], True), ("both slots of the vote", "vote", [8, BLOCK + 8], True),
             ("one slot of the vote, which the other repairs", "vote", [8], False),
             ("both slots of the known nodes", "known_nodes", [8, BLOCK + 8], True), ("one slot of the known nodes", "known_nodes", [8], False),
-            ("a segment's header", segment, [10], True), ("a group in the middle of the log", segment, [middle], True),
+            ("a segment's header", segment, [10], False), ("a group in the middle of the log", segment, [middle], False),
             ("a snapshot's header", newest, [20], False), ("a snapshot's middle", newest, [snapshot_end // 2], False),
             ("a snapshot's end", newest, [snapshot_end - 4], False)]
     return [(f"a flipped bit in {what} is found", lambda row=row: damaged(f, *row)) for what, *row in rows]
@@ -219,8 +234,7 @@ def both_snapshots(f: Directories) -> None:
     directory = f.copy()
     for name in f.names("snapshot"):
         flip(directory / name, 40)
-    got = f.start(directory)
-    check(got.returncode == CORRUPT and "snapshot" in got.stderr, f"exit {got.returncode}: {got.stderr[-300:]!r}")
+    f.awaits_repair(directory)
 
 
 def lost_files(f: Directories) -> None:
@@ -228,9 +242,12 @@ def lost_files(f: Directories) -> None:
     for name in ("identity", "vote", segment):
         directory = f.copy()
         (directory / name).unlink()
+        check(verify(directory)[0] == CORRUPT, f"without {name}: the verifier found nothing")
+        if name == segment:
+            f.awaits_repair(directory)
+            continue
         got = f.start(directory)
         check(got.returncode == CORRUPT, f"without {name}: exit {got.returncode}: {got.stderr[-300:]!r}")
-        check(verify(directory)[0] == CORRUPT, f"without {name}: the verifier found nothing")
 
 
 def main() -> int:
@@ -244,7 +261,7 @@ def main() -> int:
         status |= run([("another cluster's and another node's directory are refused unchanged", lambda: foreign_directory(f)),
                        ("the verifier finds nothing in a sound directory", lambda: sound(f)),
                        *damages(f), ("a flipped bit anywhere in a file is found", lambda: swept(f)),
-                       ("a master without a whole snapshot refuses to start", lambda: both_snapshots(f)),
+                       ("a master without a whole snapshot waits for its repair", lambda: both_snapshots(f)),
                        ("a lost file is noticed", lambda: lost_files(f))])
     finally:
         f.cluster.stop()

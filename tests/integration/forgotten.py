@@ -157,11 +157,10 @@ class Forgotten:
             node.start()            # its own directory is welcome as before
             self._same(node)
 
-    def a_damaged_master_refuses_and_comes_back_with_reinstall(self) -> None:
+    def a_damaged_master_comes_back_with_reinstall(self) -> None:
         _, node, _ = self._roles()
         dead(node)
         damage(node)
-        refuses(node, "offset", "--reinstall")
         self._progress()
         self._with(node, "--reinstall")
         node.start()

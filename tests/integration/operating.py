@@ -379,7 +379,7 @@ class Day:
         for address in TWO, THREE:
             self._lost_disk(address)
         self._damage(ONE)
-        self._follow("Reinstall a master", 0, 1, HOST=ONE)
+        self._hosts[ONE].do("systemctl", "restart", "conclave-master")
         wait_until("the damaged data is set aside", 20, lambda: any(self._hosts[ONE].path(MASTER).glob("aside-1-*")))
         self._follow("Salvage a corrupted data directory")
         self._restore()

@@ -150,10 +150,7 @@ static void a_damaged_node_is_reinstalled_by_the_leader(void **state) {
     for (unsigned i = 0; i < CLUSTER_NODES; i++) {
         node_stop(c, i);
         damage(c, i);
-        struct err err = {0};
-        assert_int_equal(node_refusal(&c->nodes[i], &err), ERR_CORRUPT);
-        assert_non_null(strstr(err.text, "--reinstall"));
-        c->nodes[i].reinstall = true;
+        c->nodes[i].reinstall = i == 0; /* The others need no flag. */
         node_start(c, i);
         assert_true(cluster_wait(c, has_leader, 5000));
         cluster_push(c, 50);

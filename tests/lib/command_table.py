@@ -22,7 +22,8 @@ EXEMPT = {
         proxy status""",
     "It works on the files and processes of its own host.": """
         master, agent, clone reset, clone adopt, stop-tasks, upgrade convert, config check, log verify, login, logout,
-        snapshot inspect, snapshot verify, snapshot restore, recover plan, recover apply, completion, manual, cert ca,
+        snapshot inspect, snapshot verify, snapshot restore, recover plan, recover apply,
+        recover accept-loss, completion, manual, cert ca,
         cert master, cert agent, cert show, context ls, context use, context rm, dev, dev up, dev status, dev kill,
         dev stop, dev pause, dev resume, dev down, dev clean""",
     "It streams to an agent, and the masters only relay it.": """

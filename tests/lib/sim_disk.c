@@ -4,6 +4,7 @@
  * them. */
 #include "sim_disk.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -230,7 +231,7 @@ static int op_read(struct disk *face, const char *name, uint64_t offset, void *b
     if (!f) return err_set(err, ERR_NOT_FOUND, "%s: no such file", name);
     size_t n = offset >= f->size ? 0 : f->size - offset;
     if (n > len) n = len;
-    if (offset < f->bad_end && f->bad_end <= offset + n) return err_set(err, ERR_IO, "%s: input/output error", name);
+    if (offset < f->bad_end && f->bad_end <= offset + n) return err_sys(err, errno = EIO, "%s", name);
     if (n) memcpy(buf, f->data + offset, n);
     *ret_len = n;
     return 0;

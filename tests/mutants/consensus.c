@@ -13,7 +13,7 @@
 #include "consensus/raft/writes.h"
 #include "mutant.h"
 
-/* ---- VOTE_UNSYNCED: a disk that forgets to sync; it has all that vote_write asks of a disk ---- */
+/* ---- VOTE_UNSYNCED, TERM_KEPT: the lazy disk has all that vote_write asks of a disk ---- */
 
 int __real_vote_write(struct disk *disk, const struct identity *identity, const struct vote *vote, struct err *err);
 int __wrap_vote_write(struct disk *disk, const struct identity *identity, const struct vote *vote, struct err *err);
@@ -31,7 +31,9 @@ static int lazy_write_sync(struct disk *d, const char *name, uint64_t offset, co
 int __wrap_vote_write(struct disk *disk, const struct identity *identity, const struct vote *vote, struct err *err) {
     static const struct disk_ops ops = {.write_sync = lazy_write_sync};
     struct lazy_disk lazy = {{.ops = &ops}, disk};
-    return __real_vote_write(MUTANT(VOTE_UNSYNCED) ? &lazy.face : disk, identity, vote, err);
+    struct vote written = *vote;
+    if (MUTANT(TERM_KEPT) && vote->non_voting != 0 && vote->term == vote->non_voting + 1) written.term--;
+    return __real_vote_write(MUTANT(VOTE_UNSYNCED) ? &lazy.face : disk, identity, &written, err);
 }
 
 /* ---- CRC_OFF, TRUNCATE_IGNORED, RESET_SKIPPED: the log ---- */

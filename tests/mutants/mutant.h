@@ -6,7 +6,7 @@
  * meant to find them, though another may be first:
  *
  *   open             vote-unsynced, log-unsynced
- *   vote-lost        vote-forgotten
+ *   vote-lost        vote-forgotten, term-kept
  *   scrub-missed     scrub-skips-open, repair-needs-entry
  *   scrub-invented   scrub-reads-tail
  *   scrub-unusable   repair-unsynced, repair-unverified, repair-drops-tail, base-ignored
@@ -15,13 +15,16 @@
  *   liveness         truncate-ignored
  *   claim            suffix-kept
  *   store-lost       install-without-reset
- *   diverged         snapshot-drops-last, restore-skipped, batch-half, clock-in-apply
+ *   diverged         snapshot-drops-last, restore-skipped, batch-half, clock-in-apply, chain-by-index
  *   stored           early-completion
  *   unverified       commit-unclamped
  *   commit-quorum    learner-commits
  *   election-quorum  learner-votes
  *   stale-read       read-unapplied
- *   forgotten        bar-ignored
+ *   forgotten        bar-ignored, silence-ignored, claim-unchecked
+ *   loss-unnoticed   proof-ignored, proof-unsynced
+ *   loss-silent      extent-forgotten
+ *   not-repaired     better-log-ignored
  *   admitted         directory-ignored
  *   slow-failover    wait-fixed
  *   vote-split       vote-apart
@@ -244,6 +247,14 @@
     X(REPAIR_DROPS_TAIL, "repair-drops-tail", "the entries after the snapshot are not rewritten")                      \
     X(REPAIR_DROPS_VOTE, "repair-drops-vote", "a rewritten vote file has the term but no vote")                        \
     X(REPAIR_NEEDS_ENTRY, "repair-needs-entry", "a repair waits for the next regular snapshot")                        \
+    X(PROOF_IGNORED, "proof-ignored", "a start does not compare the log with its proof")                               \
+    X(PROOF_UNSYNCED, "proof-unsynced", "the proof of the log's length is not synced")                                 \
+    X(TERM_KEPT, "term-kept", "a reinstalled node stays in the term of its lost acknowledgments")                      \
+    X(EXTENT_FORGOTTEN, "extent-forgotten", "a damaged node does not report how far its log reached")                  \
+    X(SILENCE_IGNORED, "silence-ignored", "a candidate does not wait for every voter's report")                        \
+    X(BETTER_LOG_IGNORED, "better-log-ignored", "a candidate does not compare its log with the others")                \
+    X(CLAIM_UNCHECKED, "claim-unchecked", "a damaged node votes for any candidate")                                    \
+    X(CHAIN_BY_INDEX, "chain-by-index", "entries are adopted by index, without matching terms")                        \
     X(BASE_IGNORED, "base-ignored", "a start reads the segments that a repair has replaced")                           \
     X(HOME_IGNORED, "home-ignored", "a copy starts on any machine, wherever its volume is")                            \
     X(HOME_EARLY, "home-early", "a move changes the home before the copy is whole")                                    \

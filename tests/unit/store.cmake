@@ -8,6 +8,7 @@ target_link_options(test_store_scrub PRIVATE
 conclave_test(test_store_transfer SOURCES test_store_transfer.c ${CONCLAVE_STORE_LIB} LIBS conclave_consensus)
 conclave_test(test_store_damage SOURCES test_store_damage.c ${CONCLAVE_STORE_LIB} LIBS conclave_consensus TIMEOUT 300)
 conclave_test(test_disk_file SOURCES test_disk_file.c LIBS conclave_consensus)
+conclave_test(test_repair_rules SOURCES test_repair_rules.c LIBS conclave_consensus)
 conclave_test(test_reinstall SOURCES test_reinstall.c ${CONCLAVE_STORE_LIB} LIBS conclave_consensus)
 conclave_test(test_archive_found SOURCES test_archive_found.c LIBS conclave_consensus)
 target_link_options(test_archive_found PRIVATE

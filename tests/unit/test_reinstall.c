@@ -136,11 +136,16 @@ static struct node used(void) {
     assert_int_equal(store_set_vote(node.store, 5, 0), 0);
     assert_int_equal(store_set_vote(node.store, 5, 3), 0);
     node_stop(&node);
+    struct known_nodes known_nodes = reopened(node.disk, node_identity.directory, 0);
+    assert_int_equal(known_nodes_meet(&known_nodes, NODE_ID + 1, 7, NULL, 0, &node.err), 0);
     return node;
 }
 
+/* With `wanted`, this is what a start with --reinstall does. */
 static int check(struct node *node, bool wanted, bool *done) {
-    return reinstall_check(sim_disk_face(node->disk), &node_identity, wanted, done, &node->err);
+    struct disk *disk = sim_disk_face(node->disk);
+    int rc = reinstall_check(disk, &node_identity, wanted, done, &node->err);
+    return rc == 0 && wanted && !*done ? reinstall_damaged(disk, NULL, &node_identity, done, &node->err) : rc;
 }
 
 static struct vote vote_of(struct node *node) {

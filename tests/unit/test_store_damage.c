@@ -357,7 +357,7 @@ static void rot_in_the_unsealed_last_group_is_the_one_thing_that_is_taken_for_to
     sim_disk_flip(sealed.disk, "log-0000000000000001", 3 * DISK_BLOCK + 80, 0);
     assert_false(node_start(&sealed));
     assert_non_null(strstr(sealed.err.text, "log-0000000000000001 at offset 12288"));
-    assert_non_null(strstr(sealed.err.text, "join with a new ID"));
+    assert_non_null(strstr(sealed.err.text, "restart this master"));
     end(&sealed);
 }
 

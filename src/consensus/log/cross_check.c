@@ -7,9 +7,10 @@ static void log_end_name(const struct wal_scan *log, char *ret) {
     wal_segment_name(log->n_segments ? log->segments[log->n_segments - 1].seq : 1, ret);
 }
 
-bool cross_check_vote(const struct vote *vote, const struct wal_scan *log, struct fault *ret_fault) {
+bool cross_check_vote(const struct vote *vote, const struct log_proof *proof, const struct wal_scan *log,
+                      struct fault *ret_fault) {
     char name[DISK_NAME_MAX];
-    if (log->vote_version > vote->version || log->term > vote->term) {
+    if (log->vote_version > vote->version || proof->vote_version > vote->version || log->term > vote->term) {
         fault_set(ret_fault, VOTE_FILE, 0, "cross", fault_remedy_newid, "%s",
                   "stale file: the log contains a newer term or vote");
         return false;
@@ -19,6 +20,13 @@ bool cross_check_vote(const struct vote *vote, const struct wal_scan *log, struc
         fault_set(ret_fault, name, log->offset, "cross", fault_remedy_replace,
                   "the log is truncated: it has %" PRIu64 " groups, but the vote file records %" PRIu64, log->number,
                   vote->log_group);
+        return false;
+    }
+    if (log->number < proof->group) {
+        log_end_name(log, name);
+        fault_set(ret_fault, name, log->offset, "cross", fault_remedy_replace,
+                  "the log is truncated: it ends at entry %" PRIu64 ", but entry %" PRIu64 " was written",
+                  log->next - 1, proof->end.index);
         return false;
     }
     return true;

@@ -8,12 +8,14 @@
 #include <stdint.h>
 
 #include "consensus/log/fault.h"
+#include "consensus/log/proof.h"
 #include "consensus/log/snapshot_file.h"
 #include "consensus/log/vote.h"
 #include "consensus/log/wal_scan.h"
 
 /* Each returns true if all is well, else false with *ret_fault set. `snapshot` is the newest good one, or NULL. */
-bool cross_check_vote(const struct vote *vote, const struct wal_scan *log, struct fault *ret_fault);
+bool cross_check_vote(const struct vote *vote, const struct log_proof *proof, const struct wal_scan *log,
+                      struct fault *ret_fault);
 bool cross_check_snapshot(const struct vote *vote, const struct wal_scan *log, const struct snapshot_id *snapshot,
                           struct fault *ret_fault);
 

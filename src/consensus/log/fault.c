@@ -5,7 +5,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-const char fault_remedy_replace[] =
+const char fault_remedy_replace[] = "restart this master, which repairs its data or names the missing entries";
+const char fault_remedy_reinstall[] =
     "verify that the cluster has a leader, then start this node with --reinstall or join with a new ID";
 const char fault_remedy_newid[] =
     "this file is required to prevent duplicate votes: rename the directory and join with a new ID";

@@ -17,14 +17,15 @@ struct fault {
     char text[160];     /* what was found */
 };
 
-extern const char fault_remedy_replace[];  /* the node's data is gone, not its vote */
-extern const char fault_remedy_newid[];    /* what it promised is gone */
-extern const char fault_remedy_foreign[];  /* wrong files */
-extern const char fault_remedy_snapshot[]; /* one of two snapshots is gone */
-extern const char fault_remedy_repair[];   /* the next start repairs it */
-extern const char fault_remedy_copy[];     /* a back-up is bad */
-extern const char fault_remedy_version[];  /* nothing is damaged: another version wrote the file */
-extern const char fault_remedy_again[];    /* a tool was interrupted */
+extern const char fault_remedy_replace[];   /* the node's data is gone, not its vote */
+extern const char fault_remedy_reinstall[]; /* the node's data is intact, but wrong */
+extern const char fault_remedy_newid[];     /* what it promised is gone */
+extern const char fault_remedy_foreign[];   /* wrong files */
+extern const char fault_remedy_snapshot[];  /* one of two snapshots is gone */
+extern const char fault_remedy_repair[];    /* the next start repairs it */
+extern const char fault_remedy_copy[];      /* a back-up is bad */
+extern const char fault_remedy_version[];   /* nothing is damaged: another version wrote the file */
+extern const char fault_remedy_again[];     /* a tool was interrupted */
 
 __attribute__((format(printf, 6, 7))) void fault_set(struct fault *ret, const char *file, uint64_t offset,
                                                      const char *kind, const char *remedy, const char *fmt, ...);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The archive behind the log: a directory with copies of committed entries, and some snapshots to replay them from.
- * Only tools read it. A master starts without it, and any of its files may be deleted at any time.
+ * Only tools and repairs read it. A master starts without it, and any of its files may be deleted at any time.
  *
  * The archive copies entries and keeps no segments, because a segment pads each write, holds truncated entries, and is
  * recycled. So the write-ahead log knows nothing of the archive. scheduler/node/archiver.h fills it on every master.

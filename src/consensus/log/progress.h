@@ -8,7 +8,7 @@
  *
  * The file is written now and then, without waiting for the disk, so it may be older than the truth; it never says more
  * than was true. A file that is missing, damaged or another directory's says nothing. Pure but for the two functions
- * that name a disk. */
+ * that name a disk. This is the file's first block; proof.h describes the rest. */
 #ifndef CONCLAVE_CONSENSUS_PROGRESS_H
 #define CONCLAVE_CONSENSUS_PROGRESS_H
 

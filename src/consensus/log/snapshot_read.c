@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Reading snapshot files from a disk, through the decoder. */
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,7 +24,12 @@ static int feed(struct disk *disk, const char *name, struct snapshot_decoder *d,
     int rc = 0;
     while (rc == 0 && from < to) {
         size_t n = to - from < PIECE ? (size_t)(to - from) : PIECE, got = 0;
+        errno = 0;
         rc = disk_read(disk, name, from, piece, n, &got, err);
+        if (rc == ERR_IO && errno == EIO) {
+            fault_set(ret_fault, name, from, "snapshot", fault_remedy_replace, "%s", "the device cannot read the file");
+            rc = fault_err(ret_fault, err);
+        }
         if (rc == 0 && got != n) rc = cut_short(name, from, ret_fault, err);
         if (rc == 0) rc = snapshot_decoder_data(d, piece, n, ret_fault, err);
         from += n;

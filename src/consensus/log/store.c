@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "consensus/log/loss.h"
 #include "consensus/log/store_private.h"
 
 #define SEAL_AFTER_MS  20u
@@ -75,6 +76,7 @@ int store_open(const struct store_config *config, struct store **ret, struct err
     struct identity want = {.node_id = config->node_id};
     memcpy(want.cluster_id, config->cluster_id, sizeof want.cluster_id);
     int rc = identity_check(config->disk, &want, err);
+    if (rc == 0) rc = identity_read(config->disk, &want, err);
     if (rc != 0) return rc;
     struct store *s = calloc(1, sizeof *s);
     if (!s) return err_set(err, ERR_NOMEM, "not enough memory to open the log store");
@@ -107,7 +109,7 @@ static void store_free(struct store *s) {
 void store_close_try(struct store *s) {
     if (!s->closing || s->depth > 0 || (s->wal && !wal_idle(s->wal)) || !queue_empty(&s->gets)) return;
     if (s->put.running || s->note.running || s->scrub.running || !store_transfers_idle(s)) return;
-    store_free(s);
+    if (store_proof_finish(s)) store_free(s);
 }
 
 void store_close(struct store *s, void (*closed)(void *data), void *data) {
@@ -159,11 +161,31 @@ uint64_t store_non_voting(const struct store *s) {
     return s->vote.non_voting;
 }
 
+struct log_extent store_lost_extent(const struct store *s) {
+    return s->vote.lost;
+}
+
+bool store_loss_accepted(const struct store *s, uint64_t last_index) {
+    return s->vote.non_voting != 0 && loss_is_accepted(s->config.disk, s->vote.non_voting, last_index);
+}
+
+int store_read_fragments(const struct store *s, uint64_t snapshot_index, struct fragments *ret, struct err *err) {
+    const struct fragment_files files = loss_files(&s->vote, s->config.data_dir, snapshot_index);
+    return fragments_read(s->config.disk, &s->identity, files, ret, err);
+}
+
+/* After an accepted loss, the files that were set aside may be all that is left of some entries, so they stay. */
 int store_set_voting(struct store *s) {
     CHECK(s->loaded);
     struct vote next = s->vote;
+    const uint64_t term = next.non_voting;
+    const bool is_accepted = store_loss_accepted(s, UINT64_MAX);
     next.non_voting = 0;
-    return vote_put(s, next);
+    next.lost = (struct log_extent){0};
+    if (is_accepted) next.aside_from = 0;
+    int rc = vote_put(s, next);
+    if (rc == 0 && is_accepted) loss_acceptance_remove(s->config.disk, term);
+    return rc;
 }
 
 static int vote_mark(struct store *s, enum vote_mark mark) {
@@ -239,11 +261,19 @@ static int pristine(struct store *s) {
         struct wal_visitor nobody = {0};
         struct wal_scan scan;
         rc = wal_scan_run(s->config.disk, s->config.cluster_id, s->config.node_id, &nobody, &scan, &s->err);
-        c.log = scan.number > 0;
+        if (rc == ERR_CORRUPT && s->config.repairs_itself)
+            rc = 0; /* store_load deals with the damage */
+        else
+            c.log = scan.number > 0;
         wal_scan_done(&scan);
         if (rc != 0) return store_raft_code(rc);
     }
-    if (!c.log && !c.snapshot && s->vote.voted_for == 0 && s->vote.term <= 1 && s->vote.non_voting == 0) return 0;
+    struct log_proof proof;
+    rc = proof_read(s->config.disk, &s->identity, &proof, &s->err);
+    if (rc != 0) return store_raft_code(rc);
+    if (!c.log && proof.group == 0 && !c.snapshot && s->vote.voted_for == 0 && s->vote.term <= 1 &&
+        s->vote.non_voting == 0)
+        return 0;
     (void)err_set(&s->err, ERR_EXISTS, "the directory already contains a log, snapshot or vote");
     return RAFT_CANTBOOTSTRAP;
 }
@@ -329,7 +359,9 @@ int store_truncate(struct store *s, raft_index index) {
 }
 
 void store_tick(struct store *s, uint64_t now_ms) {
-    if (s->wal && !s->closing) wal_tick(s->wal, now_ms);
+    if (!s->wal || s->closing) return;
+    wal_tick(s->wal, now_ms);
+    store_proof_tick(s, now_ms);
 }
 
 /* ---- figures ---- */
@@ -348,7 +380,8 @@ void store_stats(const struct store *s, struct store_stats *ret) {
                                 .torn_bytes = s->torn_bytes,
                                 .snapshots_damaged = s->n_damaged,
                                 .vote_repaired = s->vote_repaired,
-                                .snapshot_fallback = s->snapshot_fallback};
+                                .snapshot_fallback = s->snapshot_fallback,
+                                .reinstalled = s->reinstalled};
     if (s->n_snapshots) {
         ret->snapshot_index = s->snapshots[0].index;
         ret->snapshot_term = s->snapshots[0].term;

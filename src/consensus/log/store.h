@@ -21,6 +21,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "consensus/log/disk.h"
+#include "consensus/log/fragments.h"
 #include "consensus/log/snapshot_file.h"
 
 #define STORE_SEGMENT_DEFAULT (64u << 20)
@@ -52,6 +53,10 @@ struct store_config {
     uint64_t nonce_seed;    /* of segment nonces; 0: from the kernel. Simulations give one */
     struct store_loader_ops loader;
     unsigned seal_after_ms; /* idle time after which the last group is sealed; 0 = 20 */
+    /* The store keeps a proof of the log's length (proof.h), and store_load sets a damaged log aside instead of failing
+     * (reinstall_damaged). The owner must then respect store_non_voting. */
+    bool repairs_itself;
+    const char *data_dir; /* the path of `disk`, or NULL; borrowed by store_load and store_read_fragments */
     /* The store cannot go on. `err` is borrowed. Comes from the loop, possibly inside a call into the store; the store
      * may not be freed in it. */
     void (*fatal)(void *data, const struct err *err);
@@ -82,6 +87,11 @@ int store_set_vote(struct store *s, raft_term term, raft_id voted_for);
 
 /* The term up to which the node is non-voting (reinstall.h), 0: it is not. Valid after store_load. */
 uint64_t store_non_voting(const struct store *s);
+/* While the node is non-voting: how far its lost log reached, and whether an operator has accepted the loss. */
+struct log_extent store_lost_extent(const struct store *s);
+bool store_loss_accepted(const struct store *s, uint64_t last_index);
+/* Reads what is intact of the logs that were set aside automatically. */
+int store_read_fragments(const struct store *s, uint64_t snapshot_index, struct fragments *ret, struct err *err);
 /* These three are durable on return. The node has caught up, and votes from now on. */
 int store_set_voting(struct store *s);
 /* Our state is not the majority's: the directory must not be started as it is. */
@@ -188,6 +198,7 @@ struct store_stats {
     uint64_t probes;                        /* finished since start (store_note) */
     bool probe_failed;                      /* the latest one had an I/O error */
     bool vote_repaired, snapshot_fallback;  /* what load had to do */
+    bool reinstalled;                       /* likewise: it has set a damaged log aside */
 };
 void store_stats(const struct store *s, struct store_stats *ret);
 /* Returns ERR_NOT_FOUND if a file that the next start needs was deleted. Writes to an open file do not show that. */

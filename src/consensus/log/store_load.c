@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "consensus/log/cross_check.h"
+#include "consensus/log/reinstall.h"
 #include "consensus/log/store_private.h"
 
 /* Entries share allocations, which grow to the second size: the core frees a batch with its last entry. */
@@ -193,7 +194,7 @@ static int files_agree(struct store *s, const struct loader *l, const struct wal
                        const struct raft_snapshot *snapshot) {
     struct fault fault;
     struct err of_snapshot = s->err; /* if one is damaged */
-    if (!cross_check_vote(&s->vote, scan, &fault)) return fault_err(&fault, &s->err);
+    if (!cross_check_vote(&s->vote, &s->proof.stored, scan, &fault)) return fault_err(&fault, &s->err);
     if (!cross_check_snapshot(&s->vote, scan, snapshot ? &s->snapshots[0] : NULL, &fault)) {
         int rc = fault_err(&fault, &s->err);
         if (s->n_damaged) s->err = of_snapshot; /* the damage is the cause, so it is reported */
@@ -249,6 +250,7 @@ static int wal_begin(struct store *s, struct loader *l, struct wal_scan *scan, c
 static int load(struct store *s, struct loader *l, struct raft_snapshot **ret_snapshot) {
     int rc = disk_remove(s->config.disk, SNAPSHOT_TEMP, &s->err);
     if (rc == 0) rc = disk_remove(s->config.disk, SNAPSHOT_ARRIVING, &s->err);
+    if (rc == 0) rc = proof_read(s->config.disk, &s->identity, &s->proof.stored, &s->err);
     if (rc == 0) rc = vote_load(s);
     if (rc == 0) rc = files_read(s, l, ret_snapshot);
     if (rc == 0) rc = files_agree(s, l, &l->scan, *ret_snapshot);
@@ -257,12 +259,30 @@ static int load(struct store *s, struct loader *l, struct raft_snapshot **ret_sn
     return rc;
 }
 
+/* Sets the damaged files aside, and loads what remains. Keeps the first error if that is not the remedy. */
+static int reload(struct store *s, struct loader *l, struct raft_snapshot **snapshot) {
+    struct err err;
+    int rc = reinstall_damaged(s->config.disk, s->config.data_dir, &s->identity, &s->reinstalled, &err);
+    if (rc != 0) s->err = err;
+    if (!s->reinstalled) return rc != 0 ? rc : ERR_CORRUPT;
+    snapshot_free(*snapshot);
+    *snapshot = NULL;
+    if (s->arrived.loader) s->config.loader.free(s->arrived.loader);
+    s->arrived = (struct store_arrived){0};
+    s->n_snapshots = s->n_damaged = 0;
+    s->err = (struct err){0};
+    loader_done(l);
+    *l = (struct loader){.config = &s->config};
+    return load(s, l, snapshot);
+}
+
 int store_load(struct store *s, raft_term *ret_term, raft_id *ret_voted_for, struct raft_snapshot **ret_snapshot,
                raft_index *ret_start_index, struct raft_entry **ret_entries, size_t *ret_n_entries) {
     struct loader l = {.config = &s->config};
     struct raft_snapshot *snapshot = NULL;
     CHECK(!s->loaded && !s->closing);
     int rc = load(s, &l, &snapshot);
+    if (rc == ERR_CORRUPT && s->config.repairs_itself) rc = reload(s, &l, &snapshot);
     if (rc != 0) {
         snapshot_free(snapshot);
         loader_done(&l);

@@ -7,6 +7,7 @@
 #include "base/queue.h"
 #include "consensus/log/file_check.h"
 #include "consensus/log/identity.h"
+#include "consensus/log/proof.h"
 #include "consensus/log/snapshot_file.h"
 #include "consensus/log/store.h"
 #include "consensus/log/store_scrub.h"
@@ -87,6 +88,17 @@ struct store_note {
     uint8_t block[DISK_BLOCK];
 };
 
+struct store_proof {
+    struct log_proof stored;
+    struct log_proof next; /* the job owns this and `status` while it runs */
+    int status;
+    bool running;
+    bool is_last;    /* the store is closing, and writes no further proof */
+    uint64_t due_ms; /* 0: the log has nothing newer */
+    struct disk_job job;
+    bool is_linked; /* the file's name is durable; only the job uses this */
+};
+
 /* In the order of a scrub pass. The files before STORE_FILE_SEGMENT are small, and their content is in memory. */
 enum store_file {
     STORE_FILE_IDENTITY,
@@ -154,6 +166,7 @@ struct store {
     struct store_arrived arrived;
     struct queue leaving; /* loaders that a job is freeing */
     struct store_note note;
+    struct store_proof proof;
     struct store_scrub scrub;
     struct store_repair repair;
     uint64_t snapshots_written;
@@ -161,7 +174,7 @@ struct store {
 
     uint64_t torn_bytes, vote_writes, probes;
     bool probe_failed;
-    bool vote_repaired, snapshot_fallback;
+    bool vote_repaired, snapshot_fallback, reinstalled;
     void (*closed)(void *data);
     void *closed_data;
 };
@@ -181,6 +194,11 @@ bool store_snapshot_marked(const struct store *s, const struct snapshot_id *id);
 void store_snapshot_unmark(struct store *s, const struct snapshot_id *id);
 /* Returns true for the newest snapshot and the one before it. */
 bool store_snapshot_kept(const struct store *s, const struct snapshot_id *id);
+
+/* store_proof.c */
+void store_proof_tick(struct store *s, uint64_t now_ms);
+/* Brings the proof of a closing store up to date. Returns false while it is being written. */
+bool store_proof_finish(struct store *s);
 
 /* store_repair.c */
 /* Writes the content that a small file must have now. */

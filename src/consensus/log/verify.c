@@ -50,7 +50,7 @@ static int vote_verify(struct disk *disk, struct verify_report *r, struct vote *
     if (rc != 0 && rc != ERR_CORRUPT) return rc;
     if (fault.file[0]) fault_add(r, &fault);
     if (rc == 0 && ret->marks & VOTE_MARK_DIVERGED) {
-        fault_set(&fault, VOTE_FILE, 0, "diverged", fault_remedy_replace, "%s",
+        fault_set(&fault, VOTE_FILE, 0, "diverged", fault_remedy_reinstall, "%s",
                   "this node stopped because its state diverged from the majority");
         fault_add(r, &fault);
     }
@@ -114,6 +114,7 @@ static int snapshots_verify(struct disk *disk, struct verify_report *r, const st
 
 static int verify_once(struct disk *disk, struct verify_report *r, struct err *err) {
     struct vote vote = {0};
+    struct log_proof proof = {0};
     struct wal_scan scan;
     struct snapshot_id newest = {0};
     struct fault fault;
@@ -131,6 +132,8 @@ static int verify_once(struct disk *disk, struct verify_report *r, struct err *e
         fault_of_err(r, IDENTITY_FILE, "identity", fault_remedy_newid, err);
         return 0; /* without an identity the other files cannot be judged */
     }
+    /* Beside a running master, each file must be read before those that it describes. */
+    if (rc == 0) rc = proof_read(disk, &r->identity, &proof, err);
     if (rc == 0) rc = vote_verify(disk, r, &vote, err);
     if (rc == 0) rc = known_nodes_verify(disk, r, err);
     if (rc != 0) return rc;
@@ -139,7 +142,7 @@ static int verify_once(struct disk *disk, struct verify_report *r, struct err *e
     /* After other damage, these checks report only an old vote file, because the gaps in the log are already
      * reported. */
     bool alone = r->faults_total == 0, known = rc == 0 && vote.version != 0;
-    if (known && !cross_check_vote(&vote, &scan, &fault) && (alone || fault.remedy == fault_remedy_newid))
+    if (known && !cross_check_vote(&vote, &proof, &scan, &fault) && (alone || fault.remedy == fault_remedy_newid))
         fault_add(r, &fault);
     alone = r->faults_total == 0;
     if (known && !cross_check_snapshot(&vote, &scan, newest.index ? &newest : NULL, &fault) &&

@@ -25,6 +25,10 @@ static void slot_encode(const struct identity *identity, const struct vote *v, u
     store_u64(block + 64, v->log_group);
     store_u64(block + 72, v->non_voting);
     store_u32(block + 80, v->marks);
+    store_u32(block + 84, v->aside_from);
+    store_u64(block + 88, v->lost.end.index);
+    store_u64(block + 96, v->lost.end.term);
+    store_u64(block + 104, v->lost.length);
     store_u32(block + CRC_AT, crc32c(0, block, DISK_BLOCK));
 }
 
@@ -40,6 +44,8 @@ static bool slot_decode(const uint8_t block[DISK_BLOCK], struct vote *ret) {
     ret->log_group = load_u64(block + 64);
     ret->non_voting = load_u64(block + 72);
     ret->marks = load_u32(block + 80);
+    ret->aside_from = load_u32(block + 84);
+    ret->lost = (struct log_extent){{load_u64(block + 88), load_u64(block + 96)}, load_u64(block + 104)};
     return true;
 }
 

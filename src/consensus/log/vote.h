@@ -28,6 +28,7 @@
 #include "consensus/log/disk.h"
 #include "consensus/log/fault.h"
 #include "consensus/log/identity.h"
+#include "consensus/log/place.h"
 
 #define VOTE_FILE       "vote"
 #define VOTE_FILE_BYTES (2 * DISK_BLOCK)
@@ -40,6 +41,9 @@ struct vote {
     uint64_t non_voting; /* 0: it votes. Else it neither votes nor campaigns before a committed entry of a later term
                             than this is in its log (reinstall.h) */
     uint32_t marks;      /* of enum vote_mark */
+    /* Versions before 0.6.0 write zeros here. */
+    uint32_t aside_from;    /* the sets of files from this number on were set aside automatically; 0: none were */
+    struct log_extent lost; /* of the log that a non-voting node has lost */
 };
 
 /* Kept beside the vote, because the vote file can be written on a full disk and beside a damaged log. */
@@ -47,6 +51,7 @@ enum vote_mark {
     VOTE_MARK_ASIDE = 1u << 0,    /* its data is being set aside: the next start goes on with that */
     VOTE_MARK_DIVERGED = 1u << 1, /* its state differed from the majority's: it must not start as it is */
     VOTE_MARK_REPLACED = 1u << 2, /* a leader lacked what was applied here: --reinstall gives that up */
+    VOTE_MARK_DAMAGED = 1u << 3,  /* like VOTE_MARK_ASIDE, but its intact snapshots stay */
 };
 
 /* Writes the content that the file has after `vote` was stored. */

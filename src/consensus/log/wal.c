@@ -128,6 +128,7 @@ static void group_note(struct wal *w, struct wal_group *g, const struct wal_reco
         break;
     }
     g->next_index = w->next;
+    g->last_term = r->term; /* a truncation or a reset has the term of the entry at which the log then ends */
 }
 
 static bool waiter_add(struct wal_group *g, wal_done_cb done, void *data) {
@@ -303,6 +304,7 @@ static void group_durable(struct wal *w, const struct wal_group *g) {
     if (g->last_live) segment_last(w)->last_live = g->last_live;
     if (g->start) w->start = g->start;
     w->durable_next = g->next_index;
+    w->last_records = (struct wal_mark){w->number, {g->next_index - 1, g->last_term}};
     w->pending_bytes -= g->length;
     w->entries += g->entries;
     CHECK(w->head == g);
@@ -506,6 +508,7 @@ int wal_open(const struct wal_config *config, struct wal_scan *scan, struct wal 
     w->crc = scan->crc;
     w->start = scan->start;
     w->next = w->durable_next = scan->next;
+    w->last_records = (struct wal_mark){scan->records_number, {scan->next - 1, scan->term}};
     *ret = w;
     return 0;
 }
@@ -541,6 +544,10 @@ uint64_t wal_last_durable(const struct wal *w) {
 
 uint64_t wal_group_number(const struct wal *w) {
     return w->number;
+}
+
+struct wal_mark wal_last_records(const struct wal *w) {
+    return w->last_records;
 }
 
 uint64_t wal_term_at(const struct wal *w, uint64_t index) {

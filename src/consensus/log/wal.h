@@ -22,6 +22,7 @@
 
 #include "base/err.h"
 #include "consensus/log/disk.h"
+#include "consensus/log/place.h"
 #include "consensus/log/wal_format.h"
 #include "consensus/log/wal_scan.h"
 
@@ -76,6 +77,12 @@ uint64_t wal_last(const struct wal *w);  /* of the last appended, durable or not
 uint64_t wal_last_durable(const struct wal *w);
 uint64_t wal_group_number(const struct wal *w);            /* last durable group */
 uint64_t wal_term_at(const struct wal *w, uint64_t index); /* 0: not there */
+struct wal_mark {
+    uint64_t group;       /* 0: none is known */
+    struct log_place end; /* of the log after that group */
+};
+/* Returns the last durable group that is not a seal. */
+struct wal_mark wal_last_records(const struct wal *w);
 /* Bytes that can be written before another segment must be made: the rest of this one, the prepared one, the spares. */
 uint64_t wal_room(const struct wal *w);
 /* Writes the file name of the i-th segment in use. Returns false if there are fewer. */

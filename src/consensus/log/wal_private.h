@@ -37,6 +37,7 @@ struct wal_group {
     uint64_t first_index; /* index of the next entry when it was begun */
     uint64_t prev_term;   /* of the entry before first_index */
     uint64_t next_index;  /* after its last record */
+    uint64_t last_term;   /* of the entry before next_index */
     uint64_t lowest;      /* lowest index that one of its records takes back; WAL_NONE */
     uint64_t last_live;   /* its highest entry that none of its records takes back; 0 none */
     uint64_t start;       /* where the log begins after it, if a record moved that; 0 */
@@ -91,6 +92,7 @@ struct wal {
     uint64_t number;
     uint32_t crc;
     uint64_t start, durable_next;
+    struct wal_mark last_records;
     uint64_t cut;    /* entries up to here are not needed */
     bool next_ready; /* file seq + 1 is prepared */
     bool next_bare, next_damaged;

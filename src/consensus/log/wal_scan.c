@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "consensus/log/wal_scan.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -89,6 +90,29 @@ static int files_list(struct walker *w) {
     return 0;
 }
 
+static int part_read(struct disk *disk, const char *name, uint8_t *buf, size_t offset, size_t len, struct err *err) {
+    size_t n = 0;
+    errno = 0;
+    int rc = disk_read(disk, name, offset, buf + offset, len, &n, err);
+    if (rc == ERR_IO && errno == EIO) return ERR_CORRUPT;
+    return rc == 0 && n != len ? err_set(err, ERR_IO, "%s: short read", name) : rc;
+}
+
+int wal_file_read(struct disk *disk, const char *name, uint8_t *buf, size_t size, size_t *ret_unreadable,
+                  struct err *err) {
+    *ret_unreadable = size;
+    int rc = part_read(disk, name, buf, 0, size, err);
+    if (rc != ERR_CORRUPT) return rc;
+    for (size_t offset = 0; offset < size; offset += DISK_BLOCK) {
+        rc = part_read(disk, name, buf, offset, DISK_BLOCK, err);
+        if (rc == 0) continue;
+        if (rc != ERR_CORRUPT) return rc;
+        memset(buf + offset, 0, DISK_BLOCK);
+        if (offset < *ret_unreadable) *ret_unreadable = offset;
+    }
+    return 0;
+}
+
 static int segment_read(struct walker *w, uint64_t seq) {
     uint64_t size;
     wal_segment_name(seq, w->name);
@@ -106,12 +130,12 @@ static int segment_read(struct walker *w, uint64_t seq) {
         if (!w->buf) return err_set(w->err, ERR_NOMEM, "not enough memory to read %s", w->name);
         w->cap = size;
     }
-    size_t n;
-    rc = disk_read(w->disk, w->name, 0, w->buf, size, &n, w->err);
+    size_t unreadable;
+    rc = wal_file_read(w->disk, w->name, w->buf, size, &unreadable, w->err);
     if (rc != 0) return rc;
-    if (n != size) return err_set(w->err, ERR_IO, "%s: short read", w->name);
     w->len = size;
-    return 0;
+    if (unreadable == size) return 0;
+    return damage(w, w->name, unreadable, "group", fault_remedy_replace, "%s", "the device cannot read this block");
 }
 
 /* ---- records ---- */
@@ -209,6 +233,7 @@ static int group_take(struct walker *w, const struct wal_group_header *g, size_t
                     "a log record has a valid checksum but an unrecognized format");
     s->groups++;
     s->number = g->number;
+    if (g->count > 0) s->records_number = g->number;
     s->crc = g->crc;
     s->sealed = (g->flags & WAL_SEAL) != 0;
     s->final = (g->flags & WAL_FINAL) != 0;

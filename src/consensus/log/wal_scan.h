@@ -52,17 +52,18 @@ struct wal_scan {
     size_t n_segments;
     uint64_t *spares; /* seq of each spare file */
     size_t n_spares;
-    uint64_t prepared;      /* seq of the file made ready after the last, 0 none */
-    uint64_t offset;        /* where the next group goes in the last segment */
-    bool final;             /* the last segment is closed */
-    bool sealed;            /* the last group is a seal */
-    uint64_t number;        /* of the last group, 0 none */
-    uint32_t crc;           /* its header sum */
-    uint64_t start, next;   /* entries are start..next-1 */
-    uint64_t start_term;    /* of the entry before `start`, as far as known */
-    uint64_t term;          /* of the last entry, or of the one before an empty log */
-    struct wal_terms terms; /* of the entries, unless there was damage */
-    uint64_t vote_version;  /* highest seen in a group */
+    uint64_t prepared;       /* seq of the file made ready after the last, 0 none */
+    uint64_t offset;         /* where the next group goes in the last segment */
+    bool final;              /* the last segment is closed */
+    bool sealed;             /* the last group is a seal */
+    uint64_t number;         /* of the last group, 0 none */
+    uint64_t records_number; /* of the last group with records, 0 none */
+    uint32_t crc;            /* its header sum */
+    uint64_t start, next;    /* entries are start..next-1 */
+    uint64_t start_term;     /* of the entry before `start`, as far as known */
+    uint64_t term;           /* of the last entry, or of the one before an empty log */
+    struct wal_terms terms;  /* of the entries, unless there was damage */
+    uint64_t vote_version;   /* highest seen in a group */
     uint64_t groups, torn_bytes, file_bytes;
 };
 
@@ -71,5 +72,10 @@ struct wal_scan {
 int wal_scan_run(struct disk *disk, const uint8_t cluster_id[16], uint64_t node_id, const struct wal_visitor *visitor,
                  struct wal_scan *ret, struct err *err);
 void wal_scan_done(struct wal_scan *scan);
+
+/* Reads `size` bytes, a multiple of DISK_BLOCK, from the start of a segment file. A block that the device cannot read
+ * becomes zeros, and *ret_unreadable gets the offset of the first one, or else `size`. */
+int wal_file_read(struct disk *disk, const char *name, uint8_t *buf, size_t size, size_t *ret_unreadable,
+                  struct err *err);
 
 #endif

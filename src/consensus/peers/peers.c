@@ -253,11 +253,14 @@ static int send_message(struct peer *peer, const struct raft_message *message) {
     return link_send(link, append ? LINK_BULK : LINK_CONTROL, PEER_FRAME_MESSAGE, scratch->data, scratch->len, NULL, 0);
 }
 
+#define URGENT_NOTE_MAX (256u << 10) /* A longer note would not fit into the control lane, or would delay votes. */
+
 void peers_note(struct peers *p, uint64_t id, const uint8_t *data, size_t len) {
     CHECK_MAGIC(p, PEERS_MAGIC);
     const struct peer *peer = p->closing ? NULL : peers_find(p, id);
     if (peer && peer->welcomed && peer->program_level >= 2)
-        (void)link_send(peer->out, LINK_CONTROL, PEER_FRAME_NOTE, data, len, NULL, 0);
+        (void)link_send(peer->out, len > URGENT_NOTE_MAX ? LINK_BULK : LINK_CONTROL, PEER_FRAME_NOTE, data, len, NULL,
+                        0);
 }
 
 int peers_send(struct peers *p, const struct raft_message *message, struct raft_io_send *req, raft_io_send_cb cb) {

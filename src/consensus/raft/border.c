@@ -21,6 +21,10 @@ bool border_silent(const struct border *b) {
     return b->dead || b->closing;
 }
 
+bool border_has_lost_entries(const struct border *b) {
+    return b->config->has_lost_entries && b->config->has_lost_entries(b->config->ctx);
+}
+
 void border_close(struct border *b) {
     CHECK(!b->closing);
     b->closing = true;

@@ -19,6 +19,7 @@
 struct border_request {
     enum { REQUEST_NONE, REQUEST_ENTRIES, REQUEST_INSTALL } kind;
     bool late;           /* it is answered when a write completes, not at once */
+    bool adopted;        /* it comes from guard_adopt, so nobody gets the answer */
     uint64_t term;       /* of the request */
     uint64_t prev;       /* prev_log_index of AppendEntries */
     uint64_t verified;   /* up to here our log equals the sender's: prev + n, or the snapshot's index */
@@ -60,6 +61,7 @@ int border_start(struct border *b);
 void border_close(struct border *b);
 /* Neither hears nor says anything any more. */
 bool border_silent(const struct border *b);
+bool border_has_lost_entries(const struct border *b);
 uint64_t border_now(const struct border *b);
 
 /* Before and after each call into the core. `request` is NULL when the core answers none. */

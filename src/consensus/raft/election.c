@@ -91,7 +91,8 @@ static bool may_defer(struct election *e) {
     return now - e->defer_since_ms < GUARD_DEFER_MAX_MS + 2 * e->border->waits->round_trip_ms;
 }
 
-static void forget_leader(struct raft *core) {
+void election_forget_leader(struct election *e) {
+    struct raft *core = e->border->core;
     CHECK(core->state == RAFT_FOLLOWER);
     raft_free(core->follower_state.current_leader.address);
     core->follower_state.current_leader.address = NULL;
@@ -105,7 +106,7 @@ static void doubt_leader(struct election *e) {
     struct raft *core = e->border->core;
     if (core->state != RAFT_FOLLOWER || core->follower_state.current_leader.id == 0) return;
     if (border_now(e->border) - timer_start(e) < timeout(e)) return;
-    forget_leader(core);
+    election_forget_leader(e);
     e->border->count.leaders_doubted++;
 }
 
@@ -257,7 +258,7 @@ const struct guard_view *election_view(const struct election *e) {
 bool election_peer_dead(struct election *e, uint64_t id) {
     struct raft *core = e->border->core;
     if (id == 0 || core->state != RAFT_FOLLOWER || core->follower_state.current_leader.id != id) return false;
-    forget_leader(core);
+    election_forget_leader(e);
     election_timer_begins(e);
     core->election_timer_start = border_now(e->border);
     e->hurry = true;

@@ -55,6 +55,8 @@ unsigned election_fresh_ms(const struct election *e);
 
 /* Another node was taken for the leader of `term`. */
 void election_heard(struct election *e, uint64_t term, uint64_t id);
+/* Makes the core, which must be a follower, forget its leader. */
+void election_forget_leader(struct election *e);
 /* The leader of `term` that we know of; 0: none. */
 uint64_t election_leader_of(const struct election *e, uint64_t term);
 

@@ -84,6 +84,14 @@ static void settle_cb(void *owner) {
     guard_settle(owner);
 }
 
+/* NEW_TERM: the core has made the only voter its leader without an election. Nothing was sent or appended yet. */
+static void term_begin(struct guard *g) {
+    struct raft *core = g->border.core;
+    (void)writes_set_term(&g->writes, ++core->current_term);
+    core->voted_for = core->id;
+    (void)writes_set_vote(&g->writes, core->id);
+}
+
 /* ---- what the inner raft_io calls ---- */
 
 static void on_tick(struct raft_io *io) {
@@ -99,9 +107,11 @@ static void on_tick(struct raft_io *io) {
         g->border.count.ticks_withheld++;
     } else {
         election_wind(&g->election, !first_entry_committed(&g->first));
+        bool led = core_leads(g->border.core);
         border_enter(&g->border, NULL);
         g->core_tick(g->border.outer);
         border_leave(&g->border);
+        if (CORRECTS(NEW_TERM) && !led && core_leads(g->border.core)) term_begin(g);
     }
     guard_settle(g);
     if (g->border.dead) return;
@@ -204,7 +214,7 @@ static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for, stru
     struct guard *g = guard_of(io);
     int rc = writes_load(&g->writes, term, voted_for, snapshot, start_index, entries, n_entries);
     /* The rest of raft_start uses the id only to see whether we are the only voter, and then makes us the leader. */
-    if (rc == 0 && g->config.may_lead && !g->config.may_lead(g->config.ctx)) g->border.core->id = UINT64_MAX;
+    if (rc == 0 && border_has_lost_entries(&g->border)) g->border.core->id = UINT64_MAX;
     return rc;
 }
 
@@ -295,14 +305,6 @@ void guard_free(struct guard *g) {
     raft_free(g);
 }
 
-/* NEW_TERM: the core has made the only voter its leader without an election. Nothing was sent or appended yet. */
-static void term_begin(struct guard *g) {
-    struct raft *core = g->border.core;
-    (void)writes_set_term(&g->writes, ++core->current_term);
-    core->voted_for = core->id;
-    (void)writes_set_vote(&g->writes, core->id);
-}
-
 int guard_start(struct guard *g) {
     struct raft *core = g->border.core;
     CHECK(core && !g->border.started);
@@ -333,6 +335,13 @@ int guard_propose(struct guard *g, struct raft_apply *req, const struct raft_buf
     guard_settle(g);
     if (rc == 0) return 0;
     return rc == RAFT_NOMEM ? ERR_NOMEM : ERR_NOT_LEADER;
+}
+
+int guard_adopt(struct guard *g, struct raft_append_entries *entries) {
+    CHECK(!g->border.inside && entries->term >= core_term(g->border.core));
+    int rc = incoming_adopt(&g->incoming, entries);
+    guard_settle(g);
+    return rc;
 }
 
 uint64_t guard_apply_index(struct guard *g) {

@@ -95,9 +95,10 @@ struct guard_config {
     /* Writes the first entry of a term that we lead: memory of raft_malloc, a multiple of 8 bytes. It becomes the
      * core's. Returns 0; anything else is fatal (GUARD_FATAL_UNAVAILABLE). Called outside the core. */
     int (*first_entry)(void *ctx, uint64_t term, struct raft_buffer *ret);
-    /* Is asked once, when the log is loaded. False: the node does not lead, even if that log makes it the only voter.
-     * The owner withholds the ticks for as long as that holds. May be NULL. */
-    bool (*may_lead)(void *ctx);
+    /* Whether the node has lost entries. It then does not lead at its start, even if its log makes it the only voter,
+     * and it votes even if its log does not make it a member. The owner withholds ticks and votes for as long as they
+     * are unsafe. May be NULL. */
+    bool (*has_lost_entries)(void *ctx);
     /* Role, term or known leader changed. Called after the core has returned; may call guard_propose. May be NULL. */
     void (*changed)(void *ctx, const struct guard_view *view);
     /* The process must end. Need not return; if it returns, the guard is dead: it does and answers nothing any more. */
@@ -140,6 +141,12 @@ void guard_settle(struct guard *g);
  * inside a callback of the core (do it after it). ERR_INVALID: the length. ERR_NOMEM. On error the buffer is still the
  * caller's. */
 int guard_propose(struct guard *g, struct raft_apply *req, const struct raft_buffer *buf, raft_apply_cb cb);
+
+/* Puts entries into a follower's or candidate's log that do not come from a leader. `entries` is a request whose term
+ * is at least ours, and its payload is taken in any case. It may have no entries, and then only raises our term. The
+ * node becomes a follower that knows no leader. Nothing is acknowledged or committed.
+ * ERR_BUSY: the node leads, or its writes are unfinished. */
+int guard_adopt(struct guard *g, struct raft_append_entries *entries);
 
 /* True when the membership may be changed: leading, and an entry of our own term is committed. */
 bool guard_can_change(const struct guard *g);

@@ -201,7 +201,6 @@ static bool second_leader(const struct incoming *in, const struct raft_message *
 static bool request_prepare(struct incoming *in, struct raft_message *m, struct border_request *ret) {
     struct border *b = in->border;
     *ret = (struct border_request){.term = request_term(m)};
-    if (second_leader(in, m)) return false;
     if (m->type == RAFT_IO_INSTALL_SNAPSHOT) {
         uint64_t last = m->install_snapshot.last_index;
         if (contradicts_install(b, &m->install_snapshot)) {
@@ -230,7 +229,7 @@ static bool request_prepare(struct incoming *in, struct raft_message *m, struct 
 static void deliver_request(struct incoming *in, struct raft_message *m) {
     const struct raft *core = in->border->core;
     struct border_request request;
-    if (!request_prepare(in, m, &request)) {
+    if (second_leader(in, m) || !request_prepare(in, m, &request)) {
         payload_free(m);
         return;
     }
@@ -246,6 +245,24 @@ static void on_request(struct incoming *in, struct raft_message *m) {
         hold_request(in, m);
     else
         deliver_request(in, m);
+}
+
+/* The core takes entries only from a leader, so the request names this node as one, until the core has returned. */
+int incoming_adopt(struct incoming *in, struct raft_append_entries *entries) {
+    const struct raft *core = in->border->core;
+    struct raft_message m = {
+        .type = RAFT_IO_APPEND_ENTRIES, .server_id = core->id, .server_address = "", .append_entries = *entries};
+    struct border_request request;
+    m.append_entries.leader_commit = 0;
+    bool is_busy = core_leads(core) || writes_unfinished(in->writes) || !queue_empty(&in->requests);
+    if (is_busy || border_silent(in->border) || !request_prepare(in, &m, &request)) {
+        payload_free(&m);
+        return ERR_BUSY;
+    }
+    request.adopted = true;
+    deliver(in, &m, &request);
+    if (core->state == RAFT_FOLLOWER) election_forget_leader(in->election);
+    return 0;
 }
 
 /* ---- results of AppendEntries ---- */
@@ -287,10 +304,28 @@ static bool second_vote(const struct border *b, const struct raft_request_vote *
            core->voted_for != args->candidate_id;
 }
 
+/* A node that has lost its log may lack the configuration that made it a member. The core sees one with this node alone
+ * while it looks at the request. */
+static void deliver_vote_request_to_outsider(struct incoming *in, struct raft_message *m) {
+    struct raft *core = in->border->core;
+    const struct raft_configuration ours = core->configuration;
+    struct raft_server us = {.id = core->id, .address = core->address, .role = RAFT_VOTER};
+    CHECK(core->state == RAFT_FOLLOWER);
+    core->configuration = (struct raft_configuration){.servers = &us, .n = 1};
+    border_enter(in->border, NULL);
+    in->core_receive(in->border->outer, m);
+    core->configuration = ours;
+    border_leave(in->border);
+}
+
 /* LEARNER_VOTES: for the core, we are a voter while it looks at the request. */
 static void deliver_vote_request(struct incoming *in, struct raft_message *m) {
     const struct raft *core = in->border->core;
     struct raft_server *us = (struct raft_server *)core_member(core, core->id);
+    if (!us && core->state == RAFT_FOLLOWER && border_has_lost_entries(in->border)) {
+        deliver_vote_request_to_outsider(in, m);
+        return;
+    }
     int role = us ? us->role : RAFT_VOTER;
     if (role == RAFT_VOTER || !CORRECTS(LEARNER_VOTES)) {
         deliver(in, m, NULL);

@@ -49,6 +49,8 @@ void incoming_receive(struct incoming *in, struct raft_message *message);
 /* Delivers a message that no longer has to wait. Returns whether there was one. */
 bool incoming_deliver(struct incoming *in);
 
+/* See guard_adopt. */
+int incoming_adopt(struct incoming *in, struct raft_append_entries *entries);
 /* See guard_introduce. */
 void incoming_introduce(struct incoming *in, const uint64_t *ids, unsigned n);
 /* The request to install a snapshot waits for its turn. */

@@ -179,7 +179,7 @@ int outgoing_send(struct outgoing *o, struct raft_io_send *req, const struct raf
     struct border *b = o->border;
     /* A write that completes after the leader was forgotten is answered to nobody. An error here would make the core
      * free the request twice and give up. */
-    bool nobody = message->server_id == 0 || !message->server_address || border_silent(b);
+    bool nobody = message->server_id == 0 || !message->server_address || border_silent(b) || b->request.adopted;
     if (message->type == RAFT_IO_INSTALL_SNAPSHOT)
         return nobody ? RAFT_NOCONNECTION : send_snapshot(o, req, message, cb);
     int status = 0;

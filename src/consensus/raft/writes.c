@@ -55,7 +55,10 @@ uint64_t writes_change_index(const struct writes *w) {
 
 uint64_t writes_oldest_term(const struct writes *w) {
     uint64_t oldest = 0;
-    if (!queue_empty(&w->pending)) oldest = QUEUE_ENTRY(w->pending.next, struct write, link)->term;
+    if (!queue_empty(&w->pending)) {
+        const struct write *write = QUEUE_ENTRY(w->pending.next, struct write, link);
+        oldest = write->request.adopted ? write->term - 1 : write->term; /* It is older than any leader of its term. */
+    }
     uint64_t install = writes_installing(w) ? w->snapshot.request.term : 0;
     return install != 0 && (oldest == 0 || install < oldest) ? install : oldest;
 }

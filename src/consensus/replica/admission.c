@@ -8,17 +8,13 @@
 #include "consensus/log/reinstall.h"
 #include "consensus/log/store.h"
 
-/* What the operator of a reinstalled node without a leader should do. */
-#define LEADERLESS_NEXT                                                                                                \
-    "start enough other masters to form a quorum without this master. If they are all lost, this master waits "        \
-    "indefinitely: see docs/RECOVERY.md, 'Salvage a corrupted data directory'"
 #define LOG_MS 10000u /* between two lines about what we wait for */
 
 /* ---- opening ---- */
 
 void admission_init(struct admission *a, struct local *local, const struct history *history,
-                    struct data_directory *directory) {
-    *a = (struct admission){.local = local, .history = history, .directory = directory};
+                    struct data_directory *directory, const struct repair *repair) {
+    *a = (struct admission){.local = local, .history = history, .directory = directory, .repair = repair};
 }
 
 int admission_open(struct admission *a, struct disk *disk, bool reinstall, struct err *err) {
@@ -38,15 +34,22 @@ static bool votes(const struct raft_message *m) {
 
 bool admission_passes(const struct admission *a, const struct raft_message *message) {
     if (a->local->hold || history_replaced(a->history)) return false;
-    if (a->non_voting != 0) return !votes(message);
+    if (a->non_voting != 0 && !votes(message)) return true;
+    if (a->non_voting != 0 && !repair_is_complete(a->repair))
+        return a->known_nodes.admitted && message->type == RAFT_IO_REQUEST_VOTE &&
+               repair_trusts(a->repair, message->server_id);
     if (a->known_nodes.admitted) return true;
     return !core_is_voter(&a->local->core, a->local->id) && !votes(message);
 }
 
 bool admission_ticks(const struct admission *a) {
     /* A learner has no election to begin, and its reads need the time. */
-    return a->non_voting == 0 && !history_replaced(a->history) &&
+    return (a->non_voting == 0 || repair_is_complete(a->repair)) && !history_replaced(a->history) &&
            (a->known_nodes.admitted || !core_is_voter(&a->local->core, a->local->id));
+}
+
+bool admission_takes_part(const struct admission *a) {
+    return a->known_nodes.admitted && !a->local->hold && !history_replaced(a->history);
 }
 
 /* ---- how it is admitted ---- */
@@ -129,7 +132,7 @@ static void log_leaderless(struct admission *a) {
     if (now - a->leaderless_logged_ms < LOG_MS) return;
     a->leaderless_logged_ms = now;
     log_event(LOG_WARN, "reinstalled_without_leader", "s=%" PRIu64 " text=\"%s\"", (now - a->leaderless_ms) / 1000,
-              LEADERLESS_NEXT);
+              repair_advice(a->repair));
 }
 
 /* A node that was started with `join` waits for ever if nobody adds it, or if no master reaches it. */
@@ -247,9 +250,9 @@ void admission_alarms(const struct admission *a, struct alarms *ret) {
     if (a->non_voting != 0 && a->local->view.leader_id != 0)
         alarms_add(ret, "CATCHING_UP", 0,
                    "no action needed; fault tolerance is reduced by one master until the node catches up",
-                   "this node was reinstalled and cannot vote until it has caught up with the log");
+                   "this node has set its data aside, and cannot vote until it has caught up with the log");
     else if (a->non_voting != 0)
-        alarms_add(ret, "CATCHING_UP", a->leaderless_ms, LEADERLESS_NEXT,
-                   "this node was reinstalled and cannot reach a leader to resync its data; it cannot vote or become "
-                   "the leader");
+        alarms_add(ret, "CATCHING_UP", a->leaderless_ms, repair_advice(a->repair),
+                   "this node has set its data aside, and cannot reach a leader to resync it; it cannot vote or "
+                   "become the leader");
 }

@@ -6,9 +6,8 @@
  *    learner it may fill its log, and is admitted in the same way: its vote may be needed before it hears that it is a
  *    voter (corrections.h, Q).
  *  - A non-voting node (reinstall.h) fills its log. It neither campaigns nor votes until an entry of a later term than
- *    the one it was reinstalled in is committed and in its log. Without a leader it waits for ever, also when it is the
- *    only voter: by itself it cannot know that what it lost is not on another node's disk. It asks the operator, who
- *    can (recover, restore).
+ *    the one it was reinstalled in is committed and in its log. The only exception is an election
+ *    that repair.h has proven to be safe.
  *  - We exit if a member knows another directory under our id: ours was wiped, or is a copy from elsewhere. We also
  *    exit if a member remembers that our log was longer. Our directory is then an older copy, and has forgotten votes
  *    as well.
@@ -28,11 +27,13 @@
 #include "consensus/replica/data_directory.h"
 #include "consensus/replica/history.h"
 #include "consensus/replica/local.h"
+#include "consensus/replica/repair.h"
 
 struct admission {
     struct local *local;
     const struct history *history;
     struct data_directory *directory;
+    const struct repair *repair;
     struct known_nodes known_nodes;
     uint64_t accepted[PEERS_MAX]; /* members that have answered our hello since the process started */
     unsigned accepted_count;
@@ -49,7 +50,7 @@ struct admission {
 };
 
 void admission_init(struct admission *a, struct local *local, const struct history *history,
-                    struct data_directory *directory);
+                    struct data_directory *directory, const struct repair *repair);
 /* Reads who we are and whom we know; sets damaged data aside if that is wanted. Before the store is opened. */
 int admission_open(struct admission *a, struct disk *disk, bool reinstall, struct err *err);
 /* Call it after the log is loaded and before anything is received. It admits a lone voter at once. */
@@ -58,6 +59,8 @@ void admission_start(struct admission *a);
 /* Whether the core may have this message, and whether it may be ticked. */
 bool admission_passes(const struct admission *a, const struct raft_message *message);
 bool admission_ticks(const struct admission *a);
+/* Whether the directory is admitted, and the node is neither on hold nor withdrawn. */
+bool admission_takes_part(const struct admission *a);
 void admission_tick(struct admission *a);
 
 /* Whether we may vote, as sent with each PING: bits PEER_STATUS_*. Of a learner ADMITTED says that as a voter it could

@@ -19,6 +19,12 @@ int history_open(struct history *h, struct disk *disk, const struct identity *id
     return progress_read(disk, identity, &h->progress, err);
 }
 
+void history_forget_applied(struct history *h) {
+    h->progress.applied = (struct log_place){0};
+    h->progress.leader = 0;
+    h->changed = true;
+}
+
 static void note_applied(struct history *h) {
     uint64_t applied = applier_index(h->applier), term = core_term_at(&h->local->core, applied);
     if (applied <= h->progress.applied.index || term == 0) return;

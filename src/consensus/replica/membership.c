@@ -18,7 +18,7 @@ struct contacts {
     struct {
         uint64_t id;
         const char *address;
-    } items[3 * PEER_CONFIGURATION_MAX + REPLICA_MEMBERS_MAX];
+    } items[MEMBERSHIP_CONTACTS_MAX];
 };
 
 /* The first address of an id counts. */
@@ -35,6 +35,11 @@ static void guard_follow(const struct membership *m) {
     uint64_t ids[2 * PEER_CONFIGURATION_MAX];
     _Static_assert(sizeof ids / sizeof *ids <= GUARD_INTRODUCED_MAX, "the guard takes all");
     unsigned n = 0;
+    if (m->recalled) {
+        guard_introduce(m->local->guard, m->contacts,
+                        m->contact_count < GUARD_INTRODUCED_MAX ? m->contact_count : GUARD_INTRODUCED_MAX);
+        return;
+    }
     for (unsigned i = 0; i < m->introduced.n; i++)
         ids[n++] = m->introduced.items[i].id;
     for (unsigned i = 0; i < m->committed.n; i++)
@@ -42,25 +47,28 @@ static void guard_follow(const struct membership *m) {
     guard_introduce(m->local->guard, ids, n);
 }
 
-static void peers_follow(const struct membership *m) {
+static void peers_follow(struct membership *m) {
     const struct raft_configuration *ours = core_members(&m->local->core);
     const struct replica_config *given = &m->local->config;
     struct contacts contacts = {0};
-    uint64_t ids[sizeof contacts.items / sizeof *contacts.items];
     struct err err;
     for (unsigned i = 0; i < m->introduced.n; i++)
         contacts_add(&contacts, m->introduced.items[i].id, m->introduced.items[i].address);
+    for (unsigned i = 0; m->recalled && i < m->recalled->n && m->recalled->index > core_last_index(&m->local->core);
+         i++)
+        contacts_add(&contacts, m->recalled->items[i].id, m->recalled->items[i].address);
     for (unsigned i = 0; i < ours->n && i < PEER_CONFIGURATION_MAX; i++)
         contacts_add(&contacts, ours->servers[i].id, ours->servers[i].address);
     /* What we were started with counts while there is no log, as after a reinstall. */
-    for (unsigned i = 0; ours->n == 0 && i < given->member_count; i++)
+    for (unsigned i = 0; (ours->n == 0 || m->recalled) && i < given->member_count; i++)
         contacts_add(&contacts, given->members[i].id, given->members[i].address);
     for (unsigned i = 0; i < m->committed.n; i++)
         contacts_add(&contacts, m->committed.items[i].id, m->committed.items[i].address);
     for (unsigned i = 0; i < contacts.n; i++)
-        ids[i] = contacts.items[i].id;
+        m->contacts[i] = contacts.items[i].id;
+    m->contact_count = contacts.n;
     guard_follow(m);
-    peers_members_keep(m->local->peers, ids, contacts.n);
+    peers_members_keep(m->local->peers, m->contacts, contacts.n);
     for (unsigned i = 0; i < contacts.n; i++)
         if (peers_member_set(m->local->peers, contacts.items[i].id, contacts.items[i].address, &err) != 0)
             log_event(LOG_ERROR, "member_unusable", "text=\"%s\"", err.text);
@@ -76,13 +84,24 @@ static uint64_t committed_configuration(const struct membership *m) {
     return committed && core_members(core)->n > 0 ? core_members_index(core) : 0;
 }
 
+/* A leader begins a change only after the previous one is committed. Returns that one's index, or else `lowest`. */
+static uint64_t change_before(const struct raft *core, uint64_t index, uint64_t lowest) {
+    while (--index > lowest) {
+        const struct raft_entry *entry = core_entry(core, index);
+        if (entry && entry->type == RAFT_CHANGE) break;
+    }
+    return index;
+}
+
 /* Keeps the newest configuration that is committed for certain: ours, or the one before it. */
 static void note_committed(struct membership *m) {
     const struct raft *core = &m->local->core;
     uint64_t committed = committed_configuration(m), before = core_members_index(core);
+    const uint64_t uncommitted = core_members_uncommitted_index(core);
+    if (uncommitted > before && uncommitted != m->seen_uncommitted) before = change_before(core, uncommitted, before);
     if (committed != 0 && committed != m->committed.index) {
         (void)peer_members_from(core_members(core), committed, &m->committed);
-    } else if (core_members_uncommitted_index(core) > before && before > m->committed.index) {
+    } else if (uncommitted > before && before > m->committed.index) {
         const struct raft_entry *entry = core_entry(core, before);
         if (entry) (void)peer_members_from_entry(entry->buf.base, entry->buf.len, before, &m->committed);
     }
@@ -106,6 +125,11 @@ void membership_loaded(struct membership *m, const struct raft_snapshot *snapsho
         (void)peer_members_from(&snapshot->configuration, snapshot->configuration_index, &m->committed);
 }
 
+void membership_recall(struct membership *m, const struct peer_members *members) {
+    m->recalled = members;
+    m->followed = false;
+}
+
 void membership_follow(struct membership *m) {
     const struct raft *core = &m->local->core;
     uint64_t before = m->committed.index;
@@ -123,6 +147,8 @@ void membership_follow(struct membership *m) {
         m->introduced = (struct peer_members){0};
         peers_follow(m);
     }
+    /* A master that has lost its log may know nobody, and there may be no leader to commit anything. */
+    if (committed == 0 && m->committed.index > m->shown) peers_members_show(m->local->peers, &m->committed);
     if (committed == 0 || committed == m->shown) return;
     struct peer_members members;
     m->shown = committed;

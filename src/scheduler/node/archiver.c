@@ -115,8 +115,21 @@ void archiver_snapshot_begins(struct archiver *a) {
 
 /* ---- life ---- */
 
+/* Opening deletes the files that reach past the log. They may have the only copy of entries that the log has lost, so
+ * that waits until the master has got them back. */
+static void open_try(struct archiver *a) {
+    const struct leader *lead = a->opening.lead;
+    if (!lead || replica_is_catching_up(lead->replica)) return;
+    const struct master_config *config = lead->config;
+    uint64_t last = log_archive_open(config->replica.data_dir, config->archive_keep_ms ? a->opening.log_last : 0);
+    a->opening.lead = NULL;
+    a->next = last + 1;
+    if (config->archive_keep_ms) a->lead = lead;
+}
+
 void archiver_tick(struct archiver *a, uint64_t now_ms) {
     struct replica_status r;
+    open_try(a);
     if (!a->lead || now_ms - a->looked_ms < LOOK_MS) return;
     a->looked_ms = now_ms;
     uint64_t wall_ms = clock_wall_ms();
@@ -138,8 +151,8 @@ void archiver_open(struct archiver *a, const struct leader *lead, uv_loop_t *loo
     if (config->archive_bytes == 0) return;
     replica_status(lead->replica, &r);
     if (r.hold) return; /* opening would cut the archive back to a log that looks empty */
-    uint64_t last = log_archive_open(config->replica.data_dir, config->archive_keep_ms ? r.last_index : 0);
-    if (config->archive_keep_ms) *a = (struct archiver){.lead = lead, .loop = loop, .next = last + 1};
+    *a = (struct archiver){.opening = {lead, r.last_index}, .loop = loop};
+    open_try(a);
 }
 
 void archiver_done(struct archiver *a) {

@@ -16,6 +16,10 @@
 struct archiver {   /* all zero: it does nothing */
     uint64_t bytes; /* of the archive */
     /* private */
+    struct {
+        const struct leader *lead; /* NULL: the archive is open, or is not used */
+        uint64_t log_last;         /* at the start of the process */
+    } opening;
     const struct leader *lead;
     uv_loop_t *loop;
     uint64_t next;                             /* the entry that is to be copied */

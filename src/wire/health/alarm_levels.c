@@ -31,7 +31,8 @@ static const char *const released[] = {of_level_1, of_level_2, of_level_3, of_le
 
 /* These report a real loss of redundancy or function, which older releases missed. */
 static const char at_every_level[] = "AGENTS_SILENT AGENT_DISK_STALLED AGENT_STALLED DATA_DAMAGED MASTERS_ROLLED_BACK "
-                                     "MASTER_LINK_BROKEN MASTER_STALLED STANDBY_LINK_BROKEN AGENT_MOUNT_MISSING ";
+                                     "MASTER_LINK_BROKEN MASTER_STALLED STANDBY_LINK_BROKEN AGENT_MOUNT_MISSING "
+                                     "LOG_ENTRIES_MISSING ";
 
 /* These say only that an upgrade is not finished. */
 static const char of_upgrades[] = "VOLUME_AGENT_TOO_OLD VOLUME_NOT_KEPT ";

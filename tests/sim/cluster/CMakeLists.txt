@@ -10,6 +10,7 @@ add_library(conclave_cluster OBJECT agent.c cluster.c client.c copies.c exchange
   overload.c mutants_overload.c
   voters/placement.c voters/placement_judge.c voters/mutants_voters.c
   voters/rot.c voters/mutants_scrub.c
+  damage/disasters.c damage/faults.c damage/mutants_repair.c
   failover.c failover_images.c failover_volumes.c failover_workload.c mutants_failover.c
   revisions_judge.c revisions_owner.c mutants_revisions.c
   undo_agent.c undo_judge.c undo_owner.c mutants_undo.c
@@ -43,6 +44,7 @@ foreach(symbol store_append store_truncate store_set_vote store_bootstrap store_
                store_scrub_begin store_scrub_step store_repair_step # voters/rot.c
                wal_extent_from file_repair_write file_check_read_back # voters/mutants_scrub.c
                wal_rewrite forced_snapshot_begin wal_segment_header_decode # likewise
+               proof_read proof_write store_lost_extent repair_judge repair_trusts chain_plan # damage/mutants_repair.c
                order_clears # mutants_order.c
                service_restore restore_plan_new revision_end deployment_put_check # mutants_revisions.c
                restore_plan_of_command # likewise
@@ -126,6 +128,11 @@ set_tests_properties(sim_n_3 PROPERTIES LABELS sim TIMEOUT 400)
 add_test(NAME sim_o_3 COMMAND conclave_sim --seeds 1..10 --mode o --voters 3)
 add_test(NAME sim_o_5 COMMAND conclave_sim --seeds 1..3 --mode o --voters 5)
 set_tests_properties(sim_o_3 sim_o_5 PROPERTIES LABELS sim TIMEOUT 400)
+
+# Damaged logs on any number of masters.
+add_test(NAME sim_p_3 COMMAND conclave_sim --seeds 1..30 --mode p --voters 3)
+add_test(NAME sim_p_5 COMMAND conclave_sim --seeds 1..8 --mode p --voters 5)
+set_tests_properties(sim_p_3 sim_p_5 PROPERTIES LABELS sim TIMEOUT 400)
 
 # Every mutant at its known seed (tests/mutants/seeds.tsv).
 add_test(NAME sim_mutants COMMAND python3 -B "${PROJECT_SOURCE_DIR}/tools/dev/sim.py" --mutants)

@@ -78,7 +78,8 @@ enum mode {
     MODE_FAILOVER,
     MODE_UNDO,
     MODE_BACKUPS,
-    MODE_VOTERS
+    MODE_VOTERS,
+    MODE_DAMAGE
 };
 
 /* X(NAME, "name in figures", modes that have it): what a seed was struck by. */
@@ -96,6 +97,7 @@ enum mode {
 #define IN_M 4096u
 #define IN_N 8192u
 #define IN_O 16384u
+#define IN_P 32768u
 #define IN_D (8u | IN_E | IN_F | IN_G | IN_H) /* modes e to h have all faults of mode d */
 #define STRIKES(X)                                                                                                     \
     X(ISLAND, "island", IN_A | IN_B | IN_C | IN_D)                                                                     \
@@ -209,6 +211,18 @@ enum mode {
     X(VOTE_MOVED, "vote-moved", IN_O)                                                                                  \
     X(LEADER_YIELDED, "leader-yielded", IN_O)                                                                          \
     X(BIT_ROT, "bit-rot", IN_O)                                                                                        \
+    X(ZEROED_TAIL, "zeroed-tail", IN_P)                                                                                \
+    X(LOST_FILE, "lost-file", IN_P)                                                                                    \
+    X(BAD_GROUP, "bad-group", IN_P)                                                                                    \
+    X(HIDDEN_TRUNCATION, "hidden-truncation", IN_P)                                                                    \
+    X(MISDIRECTED, "misdirected-write", IN_P)                                                                          \
+    X(BAD_SECTOR, "bad-sector", IN_P)                                                                                  \
+    X(BAD_SNAPSHOT, "bad-snapshot", IN_P)                                                                              \
+    X(REPAIR_CUT, "repair-cut", IN_P)                                                                                  \
+    X(DAMAGED_MINORITY, "damaged-minority", IN_P)                                                                      \
+    X(DAMAGED_MAJORITY, "damaged-majority", IN_P)                                                                      \
+    X(DAMAGED_ALL, "damaged-all", IN_P)                                                                                \
+    X(LOSS_ACCEPTED, "loss-accepted", IN_P)                                                                            \
     X(BUSY, "busy", IN_I)                                                                                              \
     X(LEARNER, "learner", IN_I)                                                                                        \
     X(TRIED_HEALTHY, "tried-healthy", IN_I)                                                                            \
@@ -314,8 +328,8 @@ struct host {
     bool disk_hung, disk_full; /* health_faults.c */
     bool sick;                 /* a fault was planted: the process may end for it */
     /* harm.c: what has become of its data. WIPED: it runs on an empty disk, its own is kept and put back later.
-     * DAMAGED: it must not start before it is reinstalled. */
-    enum harm { HARM_NONE, HARM_WIPED, HARM_DAMAGED } harm;
+     * DIVERGED: it must not start without --reinstall. DAMAGED: its next start must reinstall it. */
+    enum harm { HARM_NONE, HARM_WIPED, HARM_DIVERGED, HARM_DAMAGED } harm;
     bool refused;     /* wiped, and told so: it has ended */
     bool reinstall;   /* is started with --reinstall */
     bool catching_up; /* reinstalled, and non-voting or not yet what it was */
@@ -498,8 +512,10 @@ uint64_t medium_lacks(const struct host *h, const uint64_t *terms, size_t n);
 /* An empty disk in place of its own, and back. The process is down. */
 void medium_wipe(struct host *h);
 void medium_put_back(struct host *h);
-/* The directory must be refused from now on, as damaged or as given up. The process is down. */
-void medium_damage(struct host *h, uint64_t how);
+/* Damages a file, or marks the directory as diverged, and returns which. The process is down. */
+enum harm medium_damage(struct host *h, uint64_t how);
+/* Whether `log verify` finds damage that only a reinstall repairs. */
+bool medium_needs_reinstall(struct sim_disk *disk);
 
 /* wire.c, wire_link.c, wire_file.c: the ends of messages, of dials, of snapshots, of processes */
 struct wire_message;
@@ -561,6 +577,8 @@ void judge_restored(struct host *h);
 void judge_snapshot(struct host *h, const struct raft_snapshot *s);
 void judge_read(struct host *h, uint64_t at_least);
 void judge_sent(struct host *h, const struct raft_message *m);
+/* Forgets which entries were committed, because the operator has accepted a loss. No master may run. */
+void judge_forget_log(struct cluster *c);
 void judge_end(struct cluster *c);
 void judge_done(struct cluster *c);
 
@@ -605,6 +623,9 @@ struct verdict {
     char why[320];
     struct guard_counters counters;
 };
+
+/* damage/disasters.c: one round of mode p. */
+void disaster_strike(struct cluster *c);
 
 /* Runs one seed of mode o. */
 void voters_seed(struct cluster *c);

@@ -3,11 +3,10 @@
  *
  * Wiped: the process starts on an empty disk under its old id, as when a wrong disk is mounted. It must take no part,
  * and end as soon as it has met somebody who remembers its directory; then its own directory may be put back. Damaged:
- * a file of the log or a snapshot is spoilt, or the node has given its state up; it must not start, and then is started
- * with
- * --reinstall, which may be cut short by a loss of power at any step.
+ * a file of the log or a snapshot is damaged, and the next start reinstalls the node. Diverged: the node has given its
+ * state up, and starts only with --reinstall. A power failure may interrupt a reinstall at any step.
  *
- * Both are promised to be safe while a majority has lost nothing, so that is what is done. And one is wiped at a time:
+ * All are promised to be safe while a majority has lost nothing, so that is what is done. And one is wiped at a time:
  * two of them could believe each other, and be believed by a new member, before they hear who they are. */
 #include "cluster.h"
 
@@ -95,9 +94,8 @@ static void wipe(struct host *h, uint64_t ms) {
 static void damage(struct host *h, uint64_t how, uint64_t cut, uint64_t ms) {
     host_crash(h);
     cluster_say(h->c, h, "is damaged");
-    medium_damage(h, how);
-    h->harm = HARM_DAMAGED;
-    h->reinstall = cut > 0;
+    h->harm = medium_damage(h, how);
+    h->reinstall = cut > 0 && (h->harm == HARM_DIVERGED || ms % 2);
     if (cut > 0) {
         sim_disk_fault_after(h->disk, cut, SIM_DISK_DIE);
         h->sick = true;
@@ -133,8 +131,8 @@ void harm_step(struct cluster *c) {
     if (possible && !wiped && medium_durable(h) > 0) damage(h, how, cut, ms);
     if (!wiped && !bothered) election_half_way(c);
     if (wiped || !bothered) return;
-    if (h->harm == HARM_DAMAGED) h->slow_us = slow * MS; /* it takes its time to write what it gets, */
-    cluster_run(c, ms + after);                          /* and meanwhile there is an election */
+    if (h->harm >= HARM_DIVERGED) h->slow_us = slow * MS; /* it takes its time to write what it gets, */
+    cluster_run(c, ms + after);                           /* and meanwhile there is an election */
     nemesis_island(c);
 }
 

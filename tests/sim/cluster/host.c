@@ -315,7 +315,7 @@ void host_start(struct host *h) {
     cluster_say(c, h, "starts");
     int rv =
         c->world == NULL ? replica_open(&h->loop, &config, &app, &h->replica, &err) : master_start(h, &config, &err);
-    bool damaged = h->harm == HARM_DAMAGED && !h->reinstall;
+    bool damaged = h->harm == HARM_DIVERGED && !h->reinstall;
     if (damaged && rv == 0) cluster_red(c, "damage", "node %" PRIu64 " starts on what must be refused", h->id);
     if (damaged && rv == ERR_CORRUPT) {
         cluster_say(c, h, "is refused, and will be reinstalled: %s", err.text);

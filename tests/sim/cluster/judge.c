@@ -17,6 +17,7 @@
  *   term, commit     Term and commit index never go back.
  *   twice, order     No entry is in the log twice, and entries and commands are applied in order.
  *   forgotten        A node that has lost what it acknowledged votes again only with all of it that was committed.
+ *                    In mode p, it may also vote for a candidate that has all of it.
  *   admitted         A wiped directory never takes part.
  *   diverged         An entry has the same commands and gives the same state hash everywhere, over restarts and
  *                    snapshots.
@@ -67,7 +68,8 @@ void judge_vote(struct host *h, uint64_t term, uint64_t candidate) {
                     candidate, term, known->candidate);
     if (known != NULL) return;
     uint64_t lacks = medium_lacks(h, c->committed, c->committed_cap);
-    if (lacks > 0)
+    bool candidate_has_it = lacks > 0 && medium_has(&c->hosts[candidate - 1], lacks, c->committed[lacks]);
+    if (lacks > 0 && !(c->cfg.mode == MODE_DAMAGE && candidate_has_it))
         cluster_red(c, "forgotten",
                     "node %" PRIu64 " votes for %" PRIu64 " in term %" PRIu64 " and has not got back entry %" PRIu64
                     ", which it has acknowledged and lost",
@@ -405,6 +407,13 @@ void judge_removed(struct host *h) {
         if (c->members.servers[i].id == h->id)
             cluster_red(c, "removed", "node %" PRIu64 " ends as removed, entry %" PRIu64 " has it as a member", h->id,
                         c->members_index);
+}
+
+void judge_forget_log(struct cluster *c) {
+    memset(c->committed, 0, c->committed_cap * sizeof *c->committed);
+    memset(c->applied, 0, c->applied_cap * sizeof *c->applied);
+    memset(c->payloads, 0, 2 * c->payloads_cap * sizeof *c->payloads);
+    c->payloads_count = c->applied_max = c->acked_max = c->read_max = 0;
 }
 
 /* ---- the end ---- */

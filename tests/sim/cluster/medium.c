@@ -280,16 +280,16 @@ static void files_damage(struct sim_disk *d, uint64_t how) {
         sim_disk_poke(d, name, how / 64 % (len / SIM_SECTOR) * SIM_SECTOR, garbage, sizeof garbage);
 }
 
-static bool must_be_replaced(struct disk *disk) {
+bool medium_needs_reinstall(struct sim_disk *disk) {
     static struct verify_report report;
     struct err err;
-    CHECK(verify_run(disk, false, &report, &err) == 0);
+    CHECK(verify_run(sim_disk_face(disk), false, &report, &err) == 0);
     for (size_t i = 0; i < report.n_faults; i++)
         if (report.faults[i].remedy == fault_remedy_replace) return true;
     return false;
 }
 
-void medium_damage(struct host *h, uint64_t how) {
+enum harm medium_damage(struct host *h, uint64_t how) {
     struct disk *disk = sim_disk_face(h->disk);
     struct identity identity;
     struct vote vote;
@@ -299,16 +299,17 @@ void medium_damage(struct host *h, uint64_t how) {
     sim_disk_fault_after(h->disk, 0, SIM_DISK_NONE);
     sim_disk_set_capacity(h->disk, 0);
     if (how % 3 > 0) files_damage(h->disk, how / 3);
-    if (must_be_replaced(disk)) return;
+    if (medium_needs_reinstall(h->disk)) return HARM_DAMAGED;
     CHECK(identity_read(disk, &identity, &err) == 0);
     CHECK(vote_read(disk, &identity, &vote, &repair, &fault, &err) == 0);
     if (repair) CHECK(vote_repair(disk, &identity, &err) == 0);
     vote.version++;
     vote.marks |= VOTE_MARK_DIVERGED;
     CHECK(vote_write(disk, &identity, &vote, &err) == 0);
+    return HARM_DIVERGED;
 }
 
-/* The directory comes back empty, in a later term, without a vote. */
+/* The directory comes back without its log, in a later term, without a vote. Only damage may leave it a snapshot. */
 static void reinstalled(struct host *h, raft_term term, raft_id vote, const struct raft_snapshot *snapshot, size_t n) {
     struct shadow *s = h->shadow, *lost = calloc(1, sizeof *lost);
     CHECK(lost != NULL);
@@ -316,7 +317,7 @@ static void reinstalled(struct host *h, raft_term term, raft_id vote, const stru
     if (term <= s->term || term > last + 1 || vote != 0)
         cluster_red(h->c, "vote-lost", "node %llu: reinstalled in term %llu with vote %llu, it was in %llu",
                     (unsigned long long)h->id, term, vote, (unsigned long long)last);
-    if (n > 0 || snapshot != NULL)
+    if (n > 0 || (snapshot != NULL && h->harm != HARM_DAMAGED))
         cluster_red(h->c, "store-invented", "node %llu: reinstalled, with %zu entries", (unsigned long long)h->id, n);
     *lost = *s;
     queue_init(&lost->appends);
@@ -522,7 +523,8 @@ int __wrap_store_load(struct store *store, raft_term *term, raft_id *vote, struc
     struct store_stats stats;
     store_stats(store, &stats);
     if (stats.torn_bytes > 0) h->c->struck[STRIKE_TORN_TAIL] = true;
-    if (h->harm == HARM_DAMAGED && h->reinstall) reinstalled(h, *term, *vote, *snapshot, *n);
+    if (h->harm == HARM_DAMAGED || (h->harm == HARM_DIVERGED && h->reinstall))
+        reinstalled(h, *term, *vote, *snapshot, *n);
     bool old = *term == s->term && *vote == s->vote, new = *term == s->next_term &&*vote == s->next_vote;
     if (!old && !new)
         cluster_red(h->c, "vote-lost", "node %llu: term %llu vote %llu came back as %llu %llu",

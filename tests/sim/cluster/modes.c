@@ -17,6 +17,7 @@
  *   m undo      mode d with a stack whose data is snapshotted, restored, removed and rolled back (undo.h)
  *   n backups   mode d with volumes that are backed up, pruned, lost and recovered (backups/offsite.h)
  *   o voters    masters that are lost and return, while the leader chooses the voters
+ *   p damage    islands, and disks that lose or damage durable writes on any number of masters (damage/disasters.c)
  *
  * In modes a to h masters crash, disks fail, clocks drift, and the membership changes: in a and c rarely, so that what
  * they are made for stays what they mostly do. */
@@ -163,7 +164,12 @@ static void knobs(struct cluster *c) {
 static void nemesis_run(struct cluster *c) {
     knobs(c);
     conditions_draw(c);
-    if (c->cfg.mode >= MODE_TASKS) world_new(c);
+    if (c->cfg.mode == MODE_DAMAGE) { /* A repair may need every link. */
+        c->lasting.breaks = false;
+        c->lasting.broken[0] = c->lasting.broken[1] = 0;
+        wire_heal(c);
+    }
+    if (c->cfg.mode >= MODE_TASKS && c->cfg.mode != MODE_DAMAGE) world_new(c);
     if (c->cfg.mode == MODE_SERVICES) owner_new(c);
     if (c->cfg.mode == MODE_BATCHES) batches_new(c);
     if (c->cfg.mode == MODE_LEASES) exclusive_new(c);
@@ -182,6 +188,10 @@ static void nemesis_run(struct cluster *c) {
             break;
         case MODE_MIX:
             mix_round(c);
+            break;
+        case MODE_DAMAGE:
+            island_round(c);
+            disaster_strike(c);
             break;
         case MODE_TASKS:
         case MODE_SERVICES:
