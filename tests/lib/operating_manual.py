@@ -45,6 +45,7 @@ ELSEWHERE = {
     "spare# conclave backup restore ": ("tests/containers/site_recovery.py", 'manual_command("--missing"'),
     "spare# conclave restart ": ("tests/containers/site_recovery.py", 'manual_command("restart"'),
     "conclave backup restore --missing": ("tests/containers/test_backup_recovery.py", '"restore", "--missing"'),
+    "host1# conclave recover accept-loss": ("tests/integration/test_log_repair.py", '"recover", "accept-loss"'),
     "host1# conclave drill ": ("tests/integration/drill_guide.py", "docs/DRILLS.md"),
     "host1# conclave incidents": ("tests/integration/drill_guide.py", 'self._type("incidents")'),
     "conclave join-token create --agent": ("tests/integration/setting_up.py", "docs/reference/HOST-CHANGES.md"),

@@ -47,7 +47,7 @@ Setup and packaging:
                                 --cache DIRECTORY               cache downloads and compiler output
 
 Fault injection and fuzzing:
-  ./dev sim [ARG...]          run the simulator: --seeds A..B or --seed N, --voters V, --mode a..o|all, --mutant M or
+  ./dev sim [ARG...]          run the simulator: --seeds A..B or --seed N, --voters V, --mode a..p|all, --mutant M or
                               --mutants; gate runs 20,000 seeds, and gate --off tests Raft without the guard
   ./dev jepsen [ARG...]       inject faults into real processes and check the resulting history: run,
                               campaign NAME, check RUN or mutants (see jepsen/README.md for the options)
@@ -57,6 +57,7 @@ Fault injection and fuzzing:
   ./dev campaign against REV  run the same seeds on a release and on this tree, and compare them (resumable; see --help)
   ./dev campaign restore-points
                               interrupt a snapshot, a restore and a removal at every step (resumable; see --help)
+  ./dev campaign log-repair   damage the logs of stopped masters, and interrupt their repair (resumable; see --help)
   ./dev campaign backups      interrupt a backup, a prune and a restore at every step (resumable; see --help)
   ./dev campaign snapshots    check snapshots of databases under writes, on ext4 and XFS (resumable; see --help)
   ./dev campaign convert      convert clusters created by release 5b80e55 and compare every record
