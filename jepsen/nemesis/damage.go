@@ -24,7 +24,7 @@ const damagedLimit = 6 * time.Second
 // refusals: what must not start again, and what is repaired. A damaged master that runs all the same would answer from what
 // it does not have.
 var refusals = map[string]bool{
-	"torn-tail": false, "bit-flip": true, "zeroed-sector": true, "lost-file": true, "old-copy": true, "lost-disk": true,
+	"torn-tail": false, "bit-flip": false, "zeroed-sector": false, "lost-file": true, "old-copy": true, "lost-disk": true,
 }
 
 // damage is F-16 and F-17: the data of one master is torn, rotten, old or gone while it is down. It must be repaired, or

@@ -74,6 +74,7 @@ var families = map[string]family{
 	"F-28": {[]string{"kill", "kill", "freeze", "alive"}, (*Nemesis).distance},
 	"F-29": {[]string{"one-from-leader", "one-from-follower", "one-from-most", "one-from-all", "all-from-leader", "all-from-all",
 		"each-from-one", "one-killed"}, (*Nemesis).links},
+	"F-30": {LostWrites, (*Nemesis).loseWrites},
 }
 
 // plans adjust the periods of the families whose effects take a known time to show. The first turn is 0.

@@ -91,6 +91,15 @@ func (f *fake) Damage(id int, kind string) (string, error) {
 	f.spoiled = refusals[kind]
 	return kind, nil
 }
+func (f *fake) ZeroTail(id int, _ *rand.Rand) (string, error) { return f.Damage(id, "zeroed-tail") }
+func (f *fake) Misdirect(ids []int, _ *rand.Rand) (string, error) {
+	for _, id := range ids {
+		if _, err := f.Damage(id, "misdirected"); err != nil {
+			return "", err
+		}
+	}
+	return "misdirected", nil
+}
 func (f *fake) StartDamaged(id int, limit time.Duration) (string, error) { return "exit status 4", nil }
 
 func flip(m map[int]bool, id int, to bool) error {

@@ -74,6 +74,10 @@ var campaigns = []campaign{
 		p.Length = p.Delay + delay(rng, time.Second)
 		return p
 	}},
+	{"lost-writes", "F-30", 300, 25, 3, func(rng *rand.Rand, round int, _ *campaignOptions) nemesis.Period {
+		kind := nemesis.LostWrites[round%len(nemesis.LostWrites)]
+		return nemesis.Period{Kind: kind, Delay: delay(rng, 2*time.Second), Length: 2 * time.Second}
+	}},
 	{statefulCampaign, "F-26", 100, 100, 1, statefulPlan},
 }
 

@@ -25,7 +25,7 @@ const (
 )
 
 const usage = `usage: jepsen run [--workload W-01,W-02] [--faults F-01,F-03,F-04] [--seconds 60] [--seed N] [--json]
-       jepsen campaign NAME [--count N] [--json]   one fault many times: power, blackout, full, pause, eio, agents, stateful; goes on where it stopped
+       jepsen campaign NAME [--count N] [--json]   one fault many times: power, blackout, full, pause, eio, agents, stateful, lost-writes; goes on where it stopped
        jepsen campaign health [--seed N] [--default-timers]   lasting partial faults; tries what the cluster says of its health
        jepsen matrix [--seconds 60] [--json]       one run a family of faults
        jepsen mutants [--json]       programs with planted bugs, each of which must be caught within 3 runs
