@@ -23,6 +23,9 @@ var LostWrites = []string{"one-copy-left", "scattered", "majority", "misdirected
 // proofLag is longer than an entry stays without a proof.
 const proofLag = 800 * time.Millisecond
 
+// writeTime is longer than a write to the log takes.
+const writeTime = 100 * time.Millisecond
+
 // loseWrites is F-30: disks lose or misplace synced writes, and the masters must repair that from each other.
 func (n *Nemesis) loseWrites(p Period) error {
 	logs, ok := n.cluster.(Logs)
@@ -66,9 +69,14 @@ func (n *Nemesis) loseWrites(p Period) error {
 	return nil
 }
 
+// killAll kills the first master last. If that is the leader, it has time to store what it has sent to the others, so
+// it keeps a copy of every entry that they lose.
 func (n *Nemesis) killAll(ids []int) error {
-	for _, id := range ids {
-		if err := n.cluster.Kill(id); err != nil {
+	for i := len(ids) - 1; i >= 0; i-- {
+		if i == 0 {
+			n.sleep(writeTime)
+		}
+		if err := n.cluster.Kill(ids[i]); err != nil {
 			return err
 		}
 	}
