@@ -112,7 +112,7 @@ void call_reply_not_proposed(const struct call *call, int rc) {
     else if (rc == ERR_FULL)
         reply_unavailable_cause(call->x, ERR_CAUSE_DISK_FULL,
                                 "the masters' disks are nearly full, so new work is rejected and restarts are limited: "
-                                "delete files on those disks, or stop the service that fills them");
+                                "delete files on those disks; see conclave status");
     else if (rc == ERR_LIMIT)
         call_reply_text(call, 413, "The command exceeds the replicated log's 1 MiB size limit");
     else
