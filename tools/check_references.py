@@ -40,19 +40,19 @@ POINTING = ("src/", "web/", "packaging/", "proto/", "java/", "docs/alerts.yml", 
 GLOSSARY = "docs/internals/GLOSSARY.md"
 ALARM = re.compile(r'\balarms?_add\([^"();]*"([A-Z_]+)"|\{"(AGENT_[A-Z_]+)",|\.code = "([A-Z_]+)"')
 KEYS = re.compile(r"#define CONFIG_(?:KEYS|TEXTS)\(X\)((?:.*\\\n)*.*)")
-VERB = re.compile(r'CLI_COMMAND\(\s*"([a-z]+)", (?:"([a-z]+)"|NULL), \w+_main,')
+VERB = re.compile(r'CLI_COMMAND\(\s*"([a-z]+)", (?:"([a-z-]+)"|NULL), \w+_main,')
 OPERATOR = re.compile(r'X\(\w+, ([a-z]+), ([a-z]+), "')
 OPERATOR_TIME = re.compile(r'X\(\w+, ([a-z]+), "')
 FLAG = re.compile(r'"([a-z][a-z-]*)(?:,[a-zA-Z])?",[\s\\]+(?:FLAG_|"[^"]*", FOR_)')     # the second form: service/flags.c
 CODE = re.compile(r"```.*?```|`[^`\n]+`", re.S)
-COMMAND = re.compile(r"(?<![\w=/-])(?:build/(?:dev/)?)?conclave ([a-z]+)\b(?!@)(?: ([a-z]+)\b)?([^`\n#]*)")
+COMMAND = re.compile(r"(?<![\w=/-])(?:build/(?:dev/)?)?conclave ([a-z]+)\b(?!@)(?: ([a-z]+(?:-[a-z]+)*)\b)?([^`\n#]*)")
 # Groups: a string or a character; a comment.
 TOKEN = re.compile(r"""("(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])+')|(/\*.*?\*/|//[^\n]*)""", re.S)
 MENTIONED = re.compile(r"(?<![\w/.\-<$%])([A-Za-z]+(?:_[A-Za-z0-9]+)+)\b(?![\w*/<]|\.\w)")
 MEMBERS = re.compile(r"\(struct +(\w+): +(\w+(?:, +\w+)*)\)")
 # Of libraries, the kernel, the environment and a file's format.
 ELSEWHERE = re.compile(r"(?:uv|raft)_\w+|CONCLAVE_[A-Z]+|TCP_NODELAY|CAP_NET_\w+|br_netfilter|exit_group|MONOTONIC_MS")
-CASUAL = re.compile(r"\bconclave ([a-z]+) ([a-z]+)\b")
+CASUAL = re.compile(r"\bconclave ([a-z]+) ([a-z]+(?:-[a-z]+)*)\b")
 TERM = re.compile(r"^- \*\*([^*]+)\*\*(?:[^\n]|\n  )*`([\w./]+)`$", re.M)
 QUOTATION = re.compile(r'\*\*"([^"]+)"\*\*')
 PLACE = re.compile(r"\b[A-Z]\b|\b[A-Z]{4,}\b|\.\.\.|\d+")  # in a quotation: any value

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Where `conclave init` and `conclave join` store a host's certificates, keys and master data. */
+ * Where `conclave init` and `conclave join` store a host's certificates and keys. */
 #ifndef CONCLAVE_NET_TLS_PATHS_H
 #define CONCLAVE_NET_TLS_PATHS_H
 
-#define HOST_DATA_DIR    "/var/lib/conclave"
 #define HOST_TLS_DIR     "/var/lib/conclave-tls"
 #define HOST_MASTER_DIR  HOST_TLS_DIR "/master"
 #define HOST_AGENT_DIR   HOST_TLS_DIR "/agent"

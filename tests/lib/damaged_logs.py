@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Damages the logs of stopped masters, and checks what they make of it. The offsets are those of FORMATS.md."""
+"""Damages the logs of stopped masters, and checks what they make of it. Offsets: docs/internals/FORMATS.md."""
 
 import fcntl
 import os

@@ -11,7 +11,6 @@
 #include "conclave/tools.pb-c.h"
 #include "consensus/log/disk_file.h"
 #include "consensus/log/loss.h"
-#include "net/tls_paths.h"
 
 struct acceptance {
     uint64_t term; /* in which the entries were lost */
@@ -88,14 +87,14 @@ int recover_accept_loss_main(int argc, char **argv) {
     struct options o = {0};
     const struct flag table[] = {OPTION_FLAGS(o),
                                  {"data-dir", FLAG_STRING, &o.data_dir, 0, 0, false, "DIR",
-                                  "data directory of a running or stopped master (default: " HOST_DATA_DIR ")"},
+                                  "data directory of a running or stopped master (default: " DISK_DEFAULT_DIR ")"},
                                  {0}};
     struct acceptance acceptance = {0};
     struct err err = {0};
     struct disk *disk = NULL;
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
-    const char *dir = o.data_dir ? o.data_dir : HOST_DATA_DIR;
+    const char *dir = o.data_dir ? o.data_dir : DISK_DEFAULT_DIR;
     if (disk_file_open_readonly(dir, &disk, &err)) return fail(&err);
     int rc = loss_find(disk, dir, &acceptance, &err);
     disk_close(disk);

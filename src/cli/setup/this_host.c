@@ -108,7 +108,7 @@ static const char *setting_of_either(const struct this_host *h, const char *key)
 }
 
 const char *this_host_data_dir(const struct this_host *h) {
-    return settings_get(&h->settings, "master", "data-dir", HOST_DATA_DIR);
+    return settings_get(&h->settings, "master", "data-dir", DISK_DEFAULT_DIR);
 }
 
 /* The data directory decides, because it may have been restored, or kept through a purge. */
@@ -312,7 +312,7 @@ int this_host_master(struct this_host *h, bool begins, struct err *err) {
                                     {"peers", peers, ALWAYS},
                                     {"advertise", h->address.host, ALWAYS},
                                     {"listen", strchr(h->address.host, ':') ? "::" : "0.0.0.0", UNLESS_SET},
-                                    {"data-dir", HOST_DATA_DIR, UNLESS_SET},
+                                    {"data-dir", DISK_DEFAULT_DIR, UNLESS_SET},
                                     {"tls-ca", HOST_MASTER_CA, WITH_TLS},
                                     {"tls-ca-key", HOST_CA_KEY, WITH_TLS},
                                     {"tls-cert", HOST_MASTER_CERT, WITH_TLS},

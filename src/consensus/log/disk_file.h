@@ -10,6 +10,8 @@
 #include "base/err.h"
 #include "consensus/log/disk.h"
 
+#define DISK_DEFAULT_DIR "/var/lib/conclave" /* on a host that `conclave init` or `conclave join` has set up */
+
 #define DISK_LOCK_FILE "LOCK"        /* in every data directory; it never moves */
 #define DISK_KEY_FILE  "secrets.key" /* of the application; it never moves either */
 

@@ -87,6 +87,7 @@ int store_open(const struct store_config *config, struct store **ret, struct err
     queue_init(&s->gets);
     queue_init(&s->sources);
     queue_init(&s->leaving);
+    s->proof.written = store_close_try;
     *ret = s;
     return 0;
 }

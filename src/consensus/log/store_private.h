@@ -96,7 +96,8 @@ struct store_proof {
     bool is_last;    /* the store is closing, and writes no further proof */
     uint64_t due_ms; /* 0: the log has nothing newer */
     struct disk_job job;
-    bool is_linked; /* the file's name is durable; only the job uses this */
+    void (*written)(struct store *s); /* called after each job; it may free the store */
+    bool is_linked;                   /* the file's name is durable; only the job uses this */
 };
 
 /* In the order of a scrub pass. The files before STORE_FILE_SEGMENT are small, and their content is in memory. */

@@ -14,7 +14,7 @@ static void proof_done(void *data) {
     struct store *s = data;
     s->proof.running = false;
     if (s->proof.status == 0) s->proof.stored = s->proof.next;
-    store_close_try(s);
+    s->proof.written(s);
 }
 
 static bool proof_lags(const struct store *s) {
