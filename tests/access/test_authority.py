@@ -273,6 +273,18 @@ def test_a_rollback_does_not_run_a_tenants_hook_as_root(bed, drained):
     proxy_up(bed, "--address", ADDRESS, "--hook", hook)
 
 
+def test_an_administrators_rollback_does_not_vouch_for_a_tenants_service(bed, drained):
+    for stack in "proxy", "floating-ip", "ordinary":
+        deploy(bed, "dave", stack, {"mine": IDLE})
+        bed.cli("down", "-p", stack, "--role", "*", user="dave")
+    until("no services", lambda: not any("-mine" in row["name"] for row in bed.get("services").get("services", [])))
+    rollback = "--role", "*", "--yes", "-d"
+    for stack in "proxy", "floating-ip":
+        assert "'dave'" in bed.text("stack", "rollback", stack, *rollback, status=1)
+        bed.cli("stack", "rollback", stack, *rollback, user="dave")
+    bed.cli("stack", "rollback", "ordinary", *rollback)
+
+
 def test_a_new_proxy_does_not_inherit_a_tenants_backup_settings(bed, drained):
     for stack, name in ("proxy", ""), ("mine", CERTIFICATES), ("proxy", "other"):
         settings = {"protections": [{"volume": name, "enabled": False}]}

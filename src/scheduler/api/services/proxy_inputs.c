@@ -91,3 +91,18 @@ int proxy_inputs_check(const struct call *call, const Conclave__Log__ServicePut 
     if (rc == 0) rc = image_check(state, role, before, put->spec, err);
     return rc || before || !is_proxy ? rc : writers_check(state, role, err);
 }
+
+int proxy_rollback_check(const struct call *call, const Conclave__Log__ServicePut *put, const char *author,
+                         struct err *err) {
+    const struct state *state = call->lead->state;
+    const char *stack = put->spec->stack, *role = volume_role_of(state, put);
+    if (!stack || (strcmp(stack, PROXY_STACK) != 0 && strcmp(stack, FLOATING_IP_STACK) != 0)) return 0;
+    if (!state_access_on(state) || spec_is_privileged(put->spec) || !*author) return 0;
+    if (author_is_privileged(state, author, role) || !author_is_privileged(state, call->caller->name, role)) return 0;
+    const struct service *known = state_service_by_name(state, put->name);
+    if (known && !known->removed && !service_is_trusted(state, known)) return 0; /* Its history names the tenant. */
+    return err_set(err, ERR_EXISTS,
+                   "this revision comes from user '%.40s', who has no admin, root or host permission, and the proxy "
+                   "would trust it after your rollback: choose another revision, or let that user roll back",
+                   author);
+}

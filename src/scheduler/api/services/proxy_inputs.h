@@ -11,4 +11,9 @@
  * Other services pass. */
 int proxy_inputs_check(const struct call *call, const Conclave__Log__ServicePut *put, struct err *err);
 
+/* A rollback makes its caller the author of what it restores. Returns ERR_EXISTS if it would thereby bring a tenant's
+ * service back into either stack under a privileged user's name. `author` made the revision, and may be "". */
+int proxy_rollback_check(const struct call *call, const Conclave__Log__ServicePut *put, const char *author,
+                         struct err *err);
+
 #endif

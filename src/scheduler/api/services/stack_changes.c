@@ -52,22 +52,33 @@ static void propose(const struct call *call, struct draft *draft, const struct c
 /* ---- rollback ---- */
 
 /* The stored definition runs as it is, so a confined caller cannot restore an unconfined one. */
-static int item_rights_check(const struct call *call, struct restore_item *item, struct err *err) {
+static int item_rights_check(const struct call *call, struct restore_item *item, const char *author, struct err *err) {
     const struct state *state = call->lead->state;
     const Conclave__Log__Command *command = COMMAND_OF(service_put, &item->put)->message;
     int rc = item->service ? run_rights_service(call->caller, state, item->service, false, err) : 0;
     if (rc || !restore_item_puts(item)) return rc;
     if (!caller_may(call->caller, RIGHT_ADMIN)) rc = run_rights_spec(call->caller, item->put.role, item->put.spec, err);
     if (rc == 0) rc = proxy_inputs_check(call, &item->put, err);
+    if (rc == 0) rc = proxy_rollback_check(call, &item->put, author, err);
     if (rc == 0) rc = label_rights_check(call->caller, state, command, err);
     return rc ? rc : storage_change_check(call->caller, state, command, err);
 }
 
+/* An automatic rollback has no user, so the revision that it restored decides. */
+static const char *revision_author(const struct state *state, const struct revision *revision) {
+    const struct stack_record *stack = revision_stack(state, revision);
+    for (const struct revision *origin; !*revision->user && revision->restored < revision->ordinal; revision = origin)
+        if (!revision->restored || !(origin = stack_revision(stack, revision->restored))) break;
+    return revision->user;
+}
+
 /* Makes the checks that a deployment of the same definitions would have to pass today. */
-static int plan_check(const struct call *call, const struct restore_plan *plan, struct err *err) {
+static int plan_check(const struct call *call, const struct revision *target, const struct restore_plan *plan,
+                      struct err *err) {
     const struct state *state = call->lead->state;
+    const char *author = revision_author(state, target);
     for (size_t i = 0; i < plan->count; i++)
-        if (item_rights_check(call, &plan->items[i], err)) return err_wrap(err, "%s", plan->items[i].name);
+        if (item_rights_check(call, &plan->items[i], author, err)) return err_wrap(err, "%s", plan->items[i].name);
     if (plan->obstacle_count || !plan->put_count) return 0;
     struct outcome *outcome = malloc(sizeof *outcome);
     CHECK(outcome);
@@ -174,7 +185,7 @@ static void rollback_plan(const struct call *call, const struct revision *target
     Conclave__Log__StackRollback command = command_of(call->lead->state, target, body);
     struct restore_plan *plan = plan_with_skipped_data(call, target, body->skip_unreachable_data, &command);
     struct err err;
-    if (plan_check(call, plan, &err)) {
+    if (plan_check(call, target, plan, &err)) {
         call_reply_text(call, err_http_status(err.code), err.text);
     } else if (plan->obstacle_count && !body->dry_run) {
         call_reply_text(call, 409, plan->obstacles[0].text);
