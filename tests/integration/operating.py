@@ -381,7 +381,7 @@ class Day:
         self._damage(ONE)
         self._hosts[ONE].do("systemctl", "restart", "conclave-master")
         wait_until("the damaged data is set aside", 20, lambda: any(self._hosts[ONE].path(MASTER).glob("aside-1-*")))
-        self._follow("Salvage a corrupted data directory")
+        self._follow("Salvage a corrupted data directory", HOST=ONE)
         self._restore()
 
     def type_the_commands_in_sentences(self) -> None:

@@ -215,6 +215,9 @@ class Probes:
             self.level_4_add()
         if cluster.status()["level"] >= 5:
             self.level_5_add()
+        if cluster.status()["level"] >= 6:
+            accept = "recover accept-loss --data-dir DIR"
+            self.all[f"exit {accept} :", f"json {accept} :"] = lambda: self.command(accept)
 
     def level_3_add(self) -> None:
         level = surface_level_3
