@@ -203,7 +203,7 @@ def test_copies_are_replaced_within_an_allowance_while_the_master_is_short(site)
         site.api("PUT", f"services/{name}?role=team/{name}", service, user="tom", status=200)
         wait_until(f"a copy of {name}", PATIENCE, lambda name=name: tasks(site, name), 0.2)
     with space_left(site, 7):
-        assert b"stop the service" in site.api("PUT", "services/new", service, status=503).body
+        assert b"delete files on those" in site.api("PUT", "services/new", service, status=503).body
         site.api("PUT", "services/one", service | {"deploy": {"replicas": 2}}, status=503)
 
         statuses = [restart("one") for _ in range(12)]
