@@ -131,7 +131,8 @@ def test_the_trash_gives_way_only_to_its_own_role(bed):
     removed = trash(bed, "gone", "--role", "blue")
     snapshot(bed, "foreign", "--role", "red")
     with free_space(bed, 25):
-        assert removed in bed.text("volume", "restore", "foreign", "--role", "red", status=1)
+        restore = "volume", "restore", "foreign", "--role", "red"
+        until("the error names the trash", lambda: removed in bed.text(*restore, status=1))
         assert points(bed, "gone")
     purge(bed, "foreign", "--role", "red")
     snapshot(bed, "own", "--role", "blue")
