@@ -7,7 +7,7 @@
  *
  * The proof is written after the group, so it is a lower bound. It has two slots that are used in turn, so that a torn
  * write leaves the previous proof. The slots follow the first block of the file `progress`, because every version
- * removes that file when the log begins anew, and older versions write only its first block. */
+ * removes that file when it resets the log, and older versions write only its first block. */
 #ifndef CONCLAVE_CONSENSUS_PROOF_H
 #define CONCLAVE_CONSENSUS_PROOF_H
 

@@ -40,7 +40,7 @@ struct history {
 void history_init(struct history *h, struct local *local, const struct applier *applier);
 /* Reads what is known. `identity` is borrowed. */
 int history_open(struct history *h, struct disk *disk, const struct identity *identity, struct err *err);
-/* Forgets what was applied here, because the log begins anew. */
+/* Clears the recorded applied position. Call it after the log has been reset. */
 void history_forget_applied(struct history *h);
 void history_tick(struct history *h, uint64_t now_ms);
 /* Has the progress file written and synced soon, which tests the disk without a log entry. */

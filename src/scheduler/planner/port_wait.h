@@ -11,7 +11,7 @@ bool port_wait_holds(const struct planner *p, struct service_note *note, const s
 /* Whether the wanted version would have been cleared without this wait, and must now start whatever has become of its
  * dependencies since. */
 bool port_wait_is_over(const struct planner *p, const struct service_note *note, const struct service *service);
-/* Like port_wait_is_over, for a wait that this leader has not seen: a dependency can run and exit for good between two
+/* Like port_wait_is_over, for a wait that this leader has not seen: a dependency can run and exit between two
  * visits, or during an election. */
 bool port_wait_was_missed(const struct planner *p, struct service_note *note, const struct service *service);
 

@@ -24,7 +24,7 @@ struct apply;
 
 /* Stores the user of the current command in a record's field. Returns whether that user is privileged. */
 bool author_record(const struct apply *a, const char *role, char **field);
-/* Reserves the name of the proxy's volume for good if the command has changed the proxy. */
+/* Permanently reserves the name of the proxy's volume if the command has changed the proxy. */
 void proxy_record(struct apply *a);
 /* Stores the time at which a user with these permissions loses them, if they made it a tenant of the default role. */
 void tenant_departure_record(struct apply *a, const char *rights);
