@@ -255,7 +255,7 @@ int master_config_read(int argc, char **argv, struct master_config *ret, enum lo
         {"open", FLAG_BOOL, &f.open, 0, 0, false, "",
          "allow network access without TLS or authentication; the cluster must have been created as open"},
         {"reinstall", FLAG_BOOL, &f.reinstall, 0, 0, false, "",
-         "move corrupt or diverged data to a subdirectory and resynchronize from the leader"},
+         "set diverged data aside and resynchronize from the leader"},
         CONFIG_FLAG("master"),
         TLS_FLAGS(f.tls),
         {"tls-ca-key", FLAG_STRING, &f.ca_key, 1, 3000, false, "FILE",
