@@ -414,6 +414,10 @@ static void a_local_restart_follows_the_policy(void **state) {
     assert_int_equal(restart_rule_decide(&policy, &failure, 60000, 4).delay_ms, 1000);
     assert_false(restart_rule_decide(&policy, &stopped, 10, 0).restarts);
     assert_false(restart_rule_decide(&policy, &success, 1000, 0).restarts);
+    const struct restart_decision not_run =
+        restart_rule_decide(&policy, &(struct exit_record){.kind = EXIT_NOT_RUN}, 0, 4);
+    assert_true(not_run.restarts);
+    assert_int_equal(not_run.failures_after, 4);
     policy.after_success = true;
     assert_int_equal(restart_rule_decide(&policy, &success, 499, 2).failures_after, 3);
     const struct restart_decision after_work = restart_rule_decide(&policy, &success, 500, 4);

@@ -171,7 +171,16 @@ bool local_restart_needs_image(const struct instance *task) {
     return c && task->has_image && (is_held(c) || task->workload.state == WORKLOAD_PREPARING);
 }
 
-/* A restart that cannot begin counts as one more failure, as a failed launch does for the masters. */
+static void restart_log(const struct local_restart *c) {
+    const char *id = c->task->key.task_id;
+    if (c->end.kind == EXIT_NOT_RUN)
+        log_event(LOG_WARN, "local_restart_repeated", "task=%s the last start failed: %s", id, c->end.text);
+    else
+        log_event(LOG_WARN, "local_restart", "task=%s failures=%" PRIu32 " %s=%d no leader is reachable%s%s", id,
+                  c->record.failures, c->end.kind == EXIT_SIGNAL ? "signal" : "status", c->end.code,
+                  *c->end.text ? "; " : "", c->end.text);
+}
+
 static void restart(struct local_restart *c) {
     const struct local_restarts_options *o = &c->owner->options;
     struct instance *task = c->task;
@@ -179,10 +188,8 @@ static void restart(struct local_restart *c) {
     CHECK(c->record.has_policy && task->workload.kill == KILL_NONE && !task->lease_ms);
     queue_remove(&c->in_held);
     c->record.failures = c->failures_after;
-    c->record.unreported++;
-    log_event(LOG_WARN, "local_restart", "task=%s failures=%" PRIu32 " %s=%d no leader is reachable%s%s",
-              task->key.task_id, c->record.failures, c->end.kind == EXIT_SIGNAL ? "signal" : "status", c->end.code,
-              *c->end.text ? "; " : "", c->end.text);
+    c->record.unreported += c->end.kind != EXIT_NOT_RUN;
+    restart_log(c);
     record_save(c);
     workload_restart(&task->workload, task->prepared);
     int rc = restart_files_reset(o->store, task, &err);

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Applies a restart policy to the exit of a copy, with the same result as the masters (apply_copy.c). Pure. */
+ * Applies a restart policy to the exit of a copy, with the same result as the masters (apply_copy.c). Pure.
+ *
+ * A start that fails before the command runs, for example on a full disk, is not a failure of the copy. The masters
+ * would not use such a machine, so it is repeated without counting toward `max_attempts`. */
 #ifndef CONCLAVE_AGENT_TASK_RESTART_RULE_H
 #define CONCLAVE_AGENT_TASK_RESTART_RULE_H
 
