@@ -144,6 +144,11 @@ bool replica_may_grow(const struct replica *r) {
     return disk_space_may_grow(&r->space);
 }
 
+uint64_t replica_disk_wanted(const struct replica *r) {
+    CHECK_MAGIC(r, REPLICA_MAGIC);
+    return disk_space_wanted(&r->space);
+}
+
 uint64_t replica_memory(const struct replica *r) {
     CHECK_MAGIC(r, REPLICA_MAGIC);
     return peer_healths_memory(&r->healths);

@@ -54,6 +54,8 @@ int replica_propose(struct replica *replica, const uint8_t *command, size_t len,
  * reserve of their disks. The owner knows which commands those are; all others must go on, for they are what makes the
  * state smaller. */
 bool replica_may_grow(const struct replica *replica);
+/* Returns the free disk space that a master needs to stay clear of the soft reserve, or 0 if all masters have it. */
+uint64_t replica_disk_wanted(const struct replica *replica);
 /* Whether this master has lost entries, and has not got them back yet. */
 bool replica_is_catching_up(const struct replica *r);
 

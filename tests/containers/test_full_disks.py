@@ -213,11 +213,35 @@ def test_copies_are_replaced_within_an_allowance_while_the_master_is_short(site)
         await_replacement(site, "db-main", "task", "kill", *tasks(site, "db-main"))
         await_replacement(site, "db-main", "restart", "--no-pull", "db-main")
         site.cli("stop", "one", user="tom")
+        site.cli("stop", "db-main")
+        await_replacement(site, "db-main", "restart", "--no-pull", "db-main")
         await_alarm(site, "DISK_HARD")
     with space_left(site, 7):
         assert restart("two") == 200
     for name in "one", "two":
         site.api("DELETE", f"services/{name}", status=200)
+
+
+def test_the_files_of_an_ended_task_yield_to_the_master(site):
+    """The agent alone would keep them, because it needs only 6.4 MB."""
+    up(site, "hog")
+    junk = shutil.disk_usage(DISK).free - (12 << 20)
+    run_in_last_copy(site, "hog-main", f"head -c {junk} /dev/zero >/tmp/junk; busybox sync -f /etc/hosts")
+    await_alarm(site, "DISK_SOFT")
+    site.cli("stop", "hog-main")
+    await_no_alarm(site, "DISK_")
+    site.down("hog")
+
+
+def test_a_job_that_fills_the_disk_can_be_stopped(site):
+    script = f"mkdir -p /tmp; exec 3>/tmp/junk; {FILL}; sleep 1000"
+    job = {"image": "IMAGE", "entrypoint": ["sh", "-c", script], "stop_signal": "SIGKILL", "x-host": True}
+    site.up("nightly", {"services": {"main": job | {"x-schedule": {"cron": "0 0 1 1 *"}}}})
+    site.cli("job", "run", "nightly-main")
+    await_alarm(site, FULL, "run conclave stop nightly-main")
+    site.cli("stop", "nightly-main")
+    await_space(site)
+    site.down("nightly")
 
 
 def test_no_service_is_blamed_for_other_files(site):

@@ -182,6 +182,11 @@ bool replica_may_grow(const struct replica *replica) {
     return true;
 }
 
+uint64_t replica_disk_wanted(const struct replica *replica) {
+    (void)replica;
+    return 0;
+}
+
 uint64_t replica_memory(const struct replica *replica) {
     (void)replica;
     return UINT64_MAX;

@@ -112,6 +112,10 @@ static void on_second(uv_timer_t *timer) {
     retention_sweep(e->retention, host_watch_room(e->host));
 }
 
+void engine_master_disk_set(struct engine *e, uint64_t bytes) {
+    if (e->reclaim) reclaim_master_disk_set(e->reclaim, bytes);
+}
+
 static void on_turn(uv_check_t *check) {
     struct engine *e = check->data;
     struct err err = {0};

@@ -106,6 +106,8 @@ void engine_ack(struct engine *e, const struct launch_key *key, const uint8_t uu
 
 /* Sends the queued updates until the link is busy. */
 void engine_pump(struct engine *e);
+/* See reclaim_master_disk_set. */
+void engine_master_disk_set(struct engine *e, uint64_t bytes);
 /* A new leader has sent its Welcome: the first update of every task is due again. */
 void engine_report_all(struct engine *e);
 /* Sends the last acknowledged updates again. A restored cluster has forgotten those since its back-up. */

@@ -63,6 +63,7 @@ struct reclaim {
     struct shortfall evicted_for; /* the target of the last eviction */
     bool evicted_ended;           /* the sandbox of an evicted task can now be deleted */
 
+    uint64_t master_bytes;      /* reclaim_master_disk_set */
     uint64_t promised;          /* reclaim_promised_bytes */
     uint64_t unbacked_ms;       /* since when less than that is free; or 0 */
     uint64_t starts_waiting_ms; /* since when a start is delayed; or 0 */
@@ -153,6 +154,16 @@ static bool margin_serve(struct reclaim *r, const struct step *s) {
     if (free_up_to(r, s, target)) return true;
     target.bytes = margin_bytes(s);
     target.spare_caches = true;
+    return free_up_to(r, s, target);
+}
+
+/* A master rejects new work with more free space than the margins above keep. The agent cannot tell whether the master
+ * shares its disk, so it deletes only what would end the shortage there, and no restore points. */
+static bool master_serve(struct reclaim *r, const struct step *s) {
+    struct shortfall target = {.bytes = r->master_bytes, .sandbox_age_ms = SETTLE_MS};
+    target.spare_caches = r->ended_ms && s->now_ms < r->ended_ms + YOUNG_MS;
+    if (free_up_to(r, s, target)) return true;
+    target.bytes -= target.bytes / 12; /* just above the level at which the master's alarm ends */
     return free_up_to(r, s, target);
 }
 
@@ -399,13 +410,15 @@ static void on_step(uv_timer_t *timer) {
     observe(r, &s);
     bool urgent =
         r->starts_waiting_ms || s.requests.count || r->unsized_waits || r->filling || s.pressure || r->evicted_ended;
-    bool low = is_unbacked(r, &s) || s.room.bytes < margin_bytes(&s) || s.room.inodes < margin_inodes(&s);
+    bool low = is_unbacked(r, &s) || s.room.bytes < MAX(margin_bytes(&s), r->master_bytes) ||
+               s.room.inodes < margin_inodes(&s);
     bool outdated = s.now_ms >= r->measured_ms + IDLE_MS;
     if (urgent || low || r->unbacked_ms || s.room.bytes < ROOM_DISK_SHORT) step_within(r, WATCH_MS);
     if (r->measured) {
         r->measured = false;
         if (evicted_serve(r, &s) || records_serve(r, &s) || starts_serve(r, &s) || requests_serve(r, &s) ||
-            unsized_serve(r, &s) || running_serve(r, &s) || margin_serve(r, &s) || pressure_serve(r, &s)) {
+            unsized_serve(r, &s) || running_serve(r, &s) || margin_serve(r, &s) || pressure_serve(r, &s) ||
+            master_serve(r, &s)) {
             r->changed = true;
             r->settled_ms = 0;
             step_within(r, r->unsized_waits ? STEP_MS : BUSY_MS);
@@ -440,6 +453,10 @@ const char *reclaim_tick(struct reclaim *r) {
     reclaimable_recount(r->data);
     if (!uv_is_active((uv_handle_t *)&r->timer)) on_step(&r->timer);
     return alarm_judge(r);
+}
+
+void reclaim_master_disk_set(struct reclaim *r, uint64_t bytes) {
+    r->master_bytes = bytes;
 }
 
 uint64_t reclaim_promised_bytes(const struct reclaim *r) {

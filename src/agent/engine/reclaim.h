@@ -7,6 +7,7 @@
  *   - pulls, downloads, pushes and volumes, which send requests (agent/common/disk_room.h)
  *   - the disk requests of running tasks, as far as they are still unused
  *   - a margin for tasks that have requested nothing
+ *   - a master that is short of disk space, because it may share this disk
  *
  * Nothing is deleted for a demand of known size that cannot be met. As a last resort, tasks that fill the disk are
  * killed (disk_eviction.h). */
@@ -25,6 +26,9 @@ struct reclaim *reclaim_new(const struct reclaimable_options *options, const str
 void reclaim_close(struct reclaim *r);
 /* Each second. Returns the text of the alarm, which lasts until the next call; or NULL. */
 const char *reclaim_tick(struct reclaim *r);
+
+/* Sets the free space that some master lacks, or 0. It only stores the number, so it is safe during other work. */
+void reclaim_master_disk_set(struct reclaim *r, uint64_t bytes);
 
 /* Returns the bytes that tasks have requested and not yet written. */
 uint64_t reclaim_promised_bytes(const struct reclaim *r);

@@ -489,6 +489,8 @@ static void own_frame(struct conn *c, const struct inbox_event *frame, const Pro
     } else {
         const Conclave__Link__Ping *ping = (const Conclave__Link__Ping *)message;
         if (c->state == CONN_WELCOME) position_take(c->owner, ping->position);
+        if (c->state == CONN_WELCOME && c->owner->options.on_master_disk)
+            c->owner->options.on_master_disk(c->owner->options.ctx, ping->master_disk_bytes);
         pong_send(c, ping);
         if (!c->standby) direct_path_retry(c->owner);
         if (c->state == CONN_WELCOME) standbys_check(c);

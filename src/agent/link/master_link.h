@@ -65,6 +65,8 @@ struct master_link_options {
     void (*on_duplicate)(void *ctx, bool is_clone);
     /* The cluster's feature level, before on_welcome and when it is raised. NULL: nobody wants to know. */
     void (*on_level)(void *ctx, uint32_t level);
+    /* Each ping: the free disk space that some master lacks, or 0. May be NULL. */
+    void (*on_master_disk)(void *ctx, uint64_t bytes);
     /* The leader says where all masters serve HTTP. NULL: nobody wants to know. */
     void (*on_http_masters)(void *ctx, char *const *masters, size_t n);
     /* A frame from the leader that is none of this module's. The link may be closed from inside. */

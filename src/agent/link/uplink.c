@@ -94,6 +94,11 @@ static void on_level(void *ctx, uint32_t level) {
     if (u->options.images && !u->closing) images_welcome(u->options.images, level);
 }
 
+static void on_master_disk(void *ctx, uint64_t bytes) {
+    const struct uplink *u = ctx;
+    if (!u->closing) engine_master_disk_set(u->engine, bytes);
+}
+
 /* A type that no part knows comes from a newer master, and is nothing that an agent must know. */
 static int frame_take(struct uplink *u, uint16_t type, const uint8_t *payload, size_t len, struct err *err) {
     switch (type) {
@@ -219,6 +224,7 @@ int uplink_connect(struct uplink *u, struct engine *engine, struct volumes *volu
         .on_duplicate = on_duplicate,
         .on_lost = on_lost,
         .on_level = on_level,
+        .on_master_disk = on_master_disk,
         .on_http_masters = on_http_masters,
         .on_order = on_order,
         .on_writable = on_writable,

@@ -134,11 +134,14 @@ void tally_finish(struct survey *s, struct tally_terms terms, struct shortage *r
     } else if (*largest.place) {
         detail_add(ret, "the largest user holds most in ", largest.place, "");
     }
-    if (relieving_list(s, terms.needed, largest.user, ret))
-        detail_add(ret, "conclave restart --no-pull ", largest.user + strlen(SERVICE_PREFIX), " frees enough");
-    else if (is_named && *largest.directory)
+    if (relieving_list(s, terms.needed, largest.user, ret)) {
+        const char *service = largest.user + strlen(SERVICE_PREFIX);
+        detail_add(ret, "conclave restart --no-pull ", service, " frees enough");
+        detail_add(ret, "if that is rejected, as for a job, run conclave stop ", service, "");
+    } else if (is_named && *largest.directory) {
         detail_add(ret, "to shrink the volume, log in to that machine and delete unneeded files inside '",
                    largest.directory, "'");
+    }
     if (!rest_leads && *largest.directory && !*largest.place)
         detail_add(ret, "to delete all of its data, stop its services and run conclave volume rm ",
                    largest.user + strlen(VOLUME_LABEL), "");

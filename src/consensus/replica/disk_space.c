@@ -117,6 +117,18 @@ bool disk_space_may_grow(const struct disk_space *s) {
     return s->level == REPLICA_SPACE_OK && majority_has_room(s, REPLICA_SPACE_SOFT);
 }
 
+/* The masters have snapshots of the same size, so our own mark stands for theirs. */
+uint64_t disk_space_wanted(const struct disk_space *s) {
+    const struct raft_configuration *members = core_members(&s->local->core);
+    uint64_t wanted = s->found.soft_bytes + s->found.soft_bytes / 4;
+    if (s->found.free_bytes < wanted) return wanted;
+    for (unsigned i = 0; i < members->n; i++) {
+        const struct peer_health *health = peer_healths_of(s->healths, members->servers[i].id);
+        if (health && health->free_bytes < wanted) return wanted;
+    }
+    return 0;
+}
+
 bool disk_space_log_full(const struct disk_space *s) {
     if (s->level == REPLICA_SPACE_FULL && s->found.log_room < s->found.segment_bytes / 4) return true;
     /* The only voter needs no follower to take its entries. Without the last segment, its usable reserve would be

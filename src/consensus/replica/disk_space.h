@@ -41,6 +41,8 @@ void disk_space_init(struct disk_space *s, struct local *local, const struct pee
 void disk_space_tick(struct disk_space *s, uint64_t now_ms);
 /* Whether the state may grow: neither we nor half of the voters are below the soft mark. */
 bool disk_space_may_grow(const struct disk_space *s);
+/* Returns the free space that keeps a master clear of the soft mark, or 0 if all masters have it. */
+uint64_t disk_space_wanted(const struct disk_space *s);
 /* Not even a command that ends a task fits into the log. */
 bool disk_space_log_full(const struct disk_space *s);
 /* Takes the entries out of a message that would be too much for the disk; what remains is a heartbeat. */

@@ -146,6 +146,8 @@ void agents_ping(struct agents *a, struct agent_link *l, uint64_t now_ms) {
     ping.ping_ms = wanted_ms;
     Conclave__Link__TimelinePosition position;
     ping.position = timeline_position_write(timeline_now(a->lead->state), &position);
+    ping.master_disk_bytes = replica_disk_wanted(a->lead->replica);
+    ping.has_master_disk_bytes = ping.master_disk_bytes > 0;
     if (wanted_ms < p->known_ms) {
         p->known_ms = wanted_ms;
         p->next_ms = moment_after(l, wanted_ms, now_ms);

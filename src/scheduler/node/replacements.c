@@ -22,7 +22,7 @@ struct replacement {
 
 static struct replacement of_service(const struct state *state, const struct service *service, enum kind kind,
                                      uint64_t bytes) {
-    if (!service || service->job || service->stopped) return (struct replacement){0};
+    if (!service || service->job) return (struct replacement){0};
     const char *role = service_role(state, service);
     return (struct replacement){kind, hash64_of(role, strcspn(role, "/")) % REPLACEMENT_ACCOUNTS, bytes};
 }
@@ -43,11 +43,20 @@ static struct replacement of_puts(const struct state *state, const Conclave__Log
     return first;
 }
 
-/* Only the planner launches copies, and it launches one per command. A slot that never had a copy is new work. */
+/* A service that was stopped to free the disk gets its first slot back, so that the remedy does not cause an outage. */
+static struct replacement of_growth(const struct state *state, const Conclave__Log__ServiceStep *steps) {
+    const struct service *service = state_service_by_name(state, steps->name);
+    if (!service || service->slot_count > 0) return (struct replacement){0};
+    return of_service(state, service, KIND_ROLLOUT, REQUEST_OVERHEAD_BYTES);
+}
+
+/* Only the planner launches copies, and it launches one per command. Any other slot that never had a copy is new
+ * work. */
 static struct replacement of_accept(const struct state *state, const Conclave__Log__Accept *accept) {
     const Conclave__Log__TaskLaunch *launch = accept_next(accept, &(struct accept_walk){0});
     const struct slot *slot = launch && launch->copy_of ? state_slot(state, launch->copy_of->slot) : NULL;
-    if (!slot || !(slot->task || slot->old_task || slot->end0)) return (struct replacement){0};
+    if (!slot || !(slot->task || slot->old_task || slot->end0 || slot_position(slot) == 1))
+        return (struct replacement){0};
     const struct service *service = state_service(state, slot->service);
     bool has_exited = !slot->replace_ms && (slot->failures || service->cycles);
     return of_service(state, service, has_exited ? KIND_RELAUNCH : KIND_ROLLOUT, LAUNCH_OVERHEAD_BYTES);
@@ -57,6 +66,7 @@ static struct replacement replacement_of(const struct state *state, const struct
     const Conclave__Log__Command *m = command->message;
     struct replacement ret = {0};
     if (m->accept) ret = of_accept(state, m->accept);
+    if (m->service_step) ret = of_growth(state, m->service_step);
     if (m->service_put) ret = of_put(state, m->service_put);
     if (m->service_put_all) ret = of_puts(state, m->service_put_all);
     if (m->service_restart)
