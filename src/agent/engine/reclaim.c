@@ -158,12 +158,13 @@ static bool margin_serve(struct reclaim *r, const struct step *s) {
 }
 
 /* A master rejects new work with more free space than the margins above keep. The agent cannot tell whether the master
- * shares its disk, so it deletes only what would end the shortage there, and no restore points. */
+ * shares its disk, so it deletes only what would end the shortage there, and no protected restore point. */
 static bool master_serve(struct reclaim *r, const struct step *s) {
     struct shortfall target = {.bytes = r->master_bytes, .sandbox_age_ms = SETTLE_MS};
     target.spare_caches = r->ended_ms && s->now_ms < r->ended_ms + YOUNG_MS;
     if (free_up_to(r, s, target)) return true;
     target.bytes -= target.bytes / 12; /* just above the level at which the master's alarm ends */
+    target.points = &no_role;
     return free_up_to(r, s, target);
 }
 

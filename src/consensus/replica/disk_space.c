@@ -155,7 +155,8 @@ void disk_space_trim(struct disk_space *s, struct raft_message *message) {
 }
 
 void disk_space_alarms(const struct disk_space *s, struct alarms *ret) {
-    static const char next[] = "free up space on the data directory's disk; service resumes automatically";
+    static const char next[] = "free up space on the data directory's disk, and service resumes automatically; a "
+                               "removed volume stays in the trash on its disk until conclave volume rm --purge NAME";
     if (s->level == REPLICA_SPACE_SOFT)
         alarms_add(ret, "DISK_SOFT", s->level_ms, next,
                    "%" PRIu64
