@@ -95,7 +95,7 @@ void http_exchange_on_closed(struct http_exchange *x, void (*closed)(void *ctx),
     CHECK_MAGIC(x, HTTP_EXCHANGE_MAGIC);
     x->closed = closed;
     x->closed_ctx = ctx;
-    if (!x->conn) exchange_defer_closed(x);
+    if (!x->conn && !x->responded) exchange_defer_closed(x);
 }
 
 void *http_request_arguments(const struct http_request *request, size_t size) {
@@ -338,6 +338,7 @@ void http_reply(struct http_exchange *x, int status, const struct http_field *fi
     CHECK(!x->streaming);
     struct http_conn *c = x->conn;
     enum http_phase next = x->keep_alive ? PHASE_IDLE : PHASE_CLOSE;
+    if (x->responded) x->responded(x->responded_ctx, status, x->error_cause, body, len);
     if (c && !answer_fits(c, len)) {
         static const struct http_field again[] = {{"Retry-After", "1"}, {"Content-Type", "text/plain"}};
         static const char text[] = "too many responses are queued for slow clients";

@@ -24,6 +24,7 @@
 #include "base/buf.h"
 #include "base/ranking.h"
 #include "net/http.h"
+#include "net/http_internal.h"
 #include "net/http_scan.h"
 #include "net/http_share.h"
 #include "net/http_upload.h"
@@ -169,6 +170,8 @@ struct http_exchange {
     void *closed_ctx;
     void (*drained)(void *ctx);
     void *drained_ctx;
+    http_responded responded; /* only for an internal request, which never has a connection */
+    void *responded_ctx;
     bool uploading;  /* it is an upload (http_upload.h) whose body has not ended */
     int error_cause; /* for the Conclave-Error header; 0: it follows from the status */
     bool watches_peer;

@@ -7,7 +7,8 @@
  * one; the last of repeated keys wins; an unknown enum name leaves an optional field unset. Everything else is refused
  * with the path of the field: a value of the wrong kind, a missing required field, a number out of range or not whole
  * where a whole one is due, NaN, nesting over JSON_DEPTH_MAX, NUL or broken UTF-8 or a lone surrogate in a string,
- * bytes after the end. Bytes are base64 in either alphabet, padded or not. Maps are objects.
+ * bytes after the end. Bytes are base64 in either alphabet, padded or not. Maps are objects. A string field
+ * whose default is "{}" holds a document of its own, which may be given as an object.
  *
  * Writing is compact and ASCII only: no raw newline can occur, so a record is a line. 64-bit integers are numbers,
  * whole doubles have no fraction. Besides the fields that are set, an unset optional field is written when the schema

@@ -79,7 +79,8 @@ static const ProtobufCMessage *command_body(const struct log_item *item, const c
     const ProtobufCMessageDescriptor *d = command->descriptor;
     for (unsigned i = 0; i < d->n_fields; i++) {
         const ProtobufCFieldDescriptor *f = &d->fields[i];
-        if (f->type != PROTOBUF_C_TYPE_MESSAGE || f->descriptor == &conclave__log__idempotency__descriptor) continue;
+        bool is_envelope = f->descriptor == &conclave__log__idempotency__descriptor || !strcmp(f->name, "step");
+        if (f->type != PROTOBUF_C_TYPE_MESSAGE || is_envelope) continue;
         const ProtobufCMessage *body = *(ProtobufCMessage *const *)((const char *)command + f->offset);
         if (!body) continue;
         *ret_type = f->name;

@@ -7,6 +7,7 @@
 #include "conclave/backup_api.pb-c.h"
 #include "conclave/batch_api.pb-c.h"
 #include "conclave/catalog.pb-c.h"
+#include "conclave/deployments.pb-c.h"
 #include "conclave/drill_api.pb-c.h"
 #include "conclave/images.pb-c.h"
 #include "conclave/incident_api.pb-c.h"

@@ -50,15 +50,20 @@ static bool is_master_asking_status(const struct leader *lead, const struct http
     return status.peer_count == 0;
 }
 
-static void master_identify(const struct leader *lead, const struct http_request *r, struct caller *ret) {
-    const char *name = http_request_header(r, CREDENTIAL_ACTING_FOR);
-    const struct principal *p = name ? state_principal(lead->state, name) : NULL;
-    if (!name)
-        caller_init(ret, "", "view"); /* it asks for itself */
-    else if (!strncmp(name, LOCAL, strlen(LOCAL)) || !access_checked(lead))
+void access_user_find(const struct leader *lead, const char *name, struct caller *ret) {
+    const struct principal *p = state_principal(lead->state, name);
+    if (!strncmp(name, LOCAL, strlen(LOCAL)) || !access_checked(lead))
         caller_init(ret, name, "admin");
     else
         caller_init(ret, name, p ? p->rights : "");
+}
+
+static void master_identify(const struct leader *lead, const struct http_request *r, struct caller *ret) {
+    const char *name = http_request_header(r, CREDENTIAL_ACTING_FOR);
+    if (name)
+        access_user_find(lead, name, ret);
+    else
+        caller_init(ret, "", "view"); /* it asks for itself */
 }
 
 bool access_identify(const struct master_parts *parts, const struct http_request *r, bool mesos_api,

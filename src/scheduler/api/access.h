@@ -15,6 +15,8 @@ bool access_ready(const struct master_parts *parts);
 /* Finds out whose request this is. False: it is nobody's, and *ret_refusal says why. Call it once. */
 bool access_identify(const struct master_parts *parts, const struct http_request *request, bool mesos_api,
                      struct refusal *ret_refusal);
+/* Finds the current permissions of a user who was authenticated earlier, or by another master. */
+void access_user_find(const struct leader *lead, const char *name, struct caller *ret);
 /* Returns the caller of a request that was let in. It lives as long as the exchange. */
 const struct caller *access_caller(const struct http_request *request);
 /* Cuts the streams whose secret is no longer valid, or whose principal has lost a right. A master that is `cut_off`

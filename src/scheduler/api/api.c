@@ -19,6 +19,7 @@
 #include "scheduler/api/aside.h"
 #include "scheduler/api/api_diff.h"
 #include "scheduler/api/api_masters.h"
+#include "scheduler/api/deployments/deployer.h"
 #include "scheduler/api/dispatch.h"
 #include "scheduler/api/event_streams.h"
 #include "scheduler/api/file_reads.h"
@@ -345,6 +346,7 @@ static void on_request(void *ctx, const struct http_request *r) {
 
 void api_tick(struct api *api, uint64_t now_ms) {
     write_gate_wake(api->modules.write_gate);
+    deployer_wake(api->modules.deployer);
     if (api->modules.series) series_tick(api->modules.series, now_ms);
     if (api->modules.relays) relays_tick(api->modules.relays, api->lead->leader_id, now_ms);
     if (freshness_holds(&api->parts->freshness, api->lead, now_ms)) api->leader_heard_ms = now_ms;
@@ -364,6 +366,7 @@ void api_masters_poll(const struct api *api, void (*done)(void *ctx, const struc
 }
 
 void api_applied(struct api *api) {
+    deployer_wake(api->modules.deployer);
     write_gate_wake(api->modules.write_gate);
     app_streams_follow(api->modules.app_streams, api->lead->state);
 }
@@ -417,6 +420,7 @@ static bool modules_open(struct api *api) {
 void api_free(struct api *api) {
     const struct api_modules *m = &api->modules;
     app_streams_free(m->app_streams);
+    deployer_free(m->deployer);
     diffs_free(m->diffs);
     file_reads_free(m->file_reads);
     large_calls_free(m->large_calls);
@@ -462,6 +466,8 @@ int api_open(struct master_parts *parts, struct api **ret, struct err *err) {
     api->modules.event_streams = event_streams_new(parts, api->server);
     api->modules.subscribers = subscribers_new(parts);
     api->modules.write_gate = write_gate_new(parts, on_admitted, api);
+    api->modules.deployer = deployer_new(
+        &(struct call){.parts = parts, .lead = api->lead, .server = api->server, .modules = &api->modules});
     *ret = api;
     return 0;
 }
@@ -478,6 +484,7 @@ void api_stop(struct api *api) {
 void api_term_ended(struct api *api) {
     write_gate_wake(api->modules.write_gate);
     subscribers_end(api->modules.subscribers);
+    deployer_reset(api->modules.deployer);
 }
 
 int api_listen_also(struct api *api, const struct address *address, struct err *err) {
@@ -501,6 +508,7 @@ static void on_server_closed(void *ctx) {
     event_streams_close(api->modules.event_streams);
     subscribers_close(api->modules.subscribers);
     write_gate_close(api->modules.write_gate);
+    deployer_close(api->modules.deployer);
     uv_close((uv_handle_t *)&api->again, on_timer_closed);
 }
 

@@ -23,6 +23,7 @@
 struct api_modules {
     struct answers *answers;
     struct app_streams *app_streams;
+    struct deployer *deployer;
     struct diffs *diffs;
     struct event_streams *event_streams;
     struct file_reads *file_reads;
@@ -34,6 +35,15 @@ struct api_modules {
     struct subscribers *subscribers;
     struct surveys *surveys;
     struct write_gate *write_gate;
+};
+
+/* What a call adds to its request if it is a step of a deployment (deployments/deployer.h). */
+struct call_step {
+    Conclave__Log__DeploymentStep *progress; /* is recorded by the call's command; NULL for a dry run */
+    char **replaces;                         /* as the parameter of that name, without a limit on its length */
+    size_t replace_count;
+    size_t remove_count;  /* the first of those are removed by the same command */
+    const bool *no_start; /* for each put, or NULL */
 };
 
 struct call {
@@ -50,6 +60,7 @@ struct call {
     const struct api_modules *modules;
     const struct api_operation *operation; /* NULL outside /conclave/v1 */
     const struct api_args *args;           /* of the operation; valid until the call is answered */
+    const struct call_step *step;          /* NULL for a client's request; valid until the call is answered */
 };
 
 void call_reply_text(const struct call *call, int status, const char *text);

@@ -86,6 +86,7 @@ static enum outcome_code dispatch(struct apply *a, const struct command *command
     }
     if (command->type != COMMAND_leader_started && !a->state->cluster_set)
         return apply_refuse(a, "The cluster has not elected a leader yet");
+    if (message->step && deployment_step_check(a, message->step) != OUTCOME_OK) return OUTCOME_REFUSED;
     if (prepared && prepared->secret) return prepared_secret_apply(a, message->secret_set, prepared);
     if (prepared) return prepared_puts_apply(a, message->service_put_all, prepared);
     switch (command->type) {
@@ -142,6 +143,7 @@ int state_apply_prepared(struct state *state, uint64_t index, uint32_t n, const 
     proxy_record(&a);
     stacks_follow(&a, message);
     tickets_follow(&a, message);
+    deployment_step_follow(&a, message);
     secrets_sweep(state);
     state->applied_index = index;
     state->applied_n = n;

@@ -116,6 +116,7 @@ static void envelope_fill(struct leader *lead, const struct command *command, co
 static bool command_grows(const struct state *state, const struct command *command) {
     const Conclave__Log__FrameworkSubscribe *c = command->message->framework_subscribe;
     const Conclave__Log__ServiceStep *steps = command->message->service_step;
+    if (command->message->deployment_submit) return command->message->deployment_submit->definitions.len > 0;
     if (steps) return steps->n_steps == 1 && strcmp(steps->steps[0]->what, step_name(STEP_grow)) == 0;
     if (!c)
         return command->type == COMMAND_accept || command->type == COMMAND_service_put ||

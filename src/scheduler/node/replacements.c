@@ -20,11 +20,14 @@ struct replacement {
     uint64_t bytes;
 };
 
+static size_t account_of(const char *role) {
+    return hash64_of(role, strcspn(role, "/")) % REPLACEMENT_ACCOUNTS;
+}
+
 static struct replacement of_service(const struct state *state, const struct service *service, enum kind kind,
                                      uint64_t bytes) {
     if (!service || service->job) return (struct replacement){0};
-    const char *role = service_role(state, service);
-    return (struct replacement){kind, hash64_of(role, strcspn(role, "/")) % REPLACEMENT_ACCOUNTS, bytes};
+    return (struct replacement){kind, account_of(service_role(state, service)), bytes};
 }
 
 static struct replacement of_put(const struct state *state, const Conclave__Log__ServicePut *put) {
@@ -67,6 +70,8 @@ static struct replacement replacement_of(const struct state *state, const struct
     struct replacement ret = {0};
     if (m->accept) ret = of_accept(state, m->accept);
     if (m->service_step) ret = of_growth(state, m->service_step);
+    if (m->deployment_submit) /* Its steps are admitted on their own. */
+        ret = (struct replacement){KIND_REQUEST, account_of(m->deployment_submit->role), 0};
     if (m->service_put) ret = of_put(state, m->service_put);
     if (m->service_put_all) ret = of_puts(state, m->service_put_all);
     if (m->service_restart)

@@ -61,6 +61,7 @@ void audit_note(const struct apply *a, const struct command *command) {
     if (a->outcome->code != OUTCOME_OK || is_call_of_framework(state, command->message)) return;
     const ProtobufCMessage *body = body_of(command->message);
     if (command->message->batch_input || command->message->deployment_begin) return; /* each belongs to a put */
+    if (command->message->deployment_submit) return;                                 /* its steps are recorded */
     for (unsigned i = 0; i < body->descriptor->n_fields; i++)
         field_describe(body, &body->descriptor->fields[i], detail);
     const Conclave__Log__ServicePutAll *all = command->message->service_put_all;

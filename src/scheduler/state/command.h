@@ -138,6 +138,9 @@
     X(backup_inventory, BackupInventory, 5)                                                                            \
     X(drill_begin, DrillBegin, 5)                                                                                      \
     X(drill_step, DrillStep, 5)                                                                                        \
+    X(deployment_submit, DeploymentSubmit, 6)                                                                          \
+    X(deployment_step, DeploymentStep, 6)                                                                              \
+    X(deployment_cancel, DeploymentCancel, 6)                                                                          \
     X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route
@@ -165,6 +168,8 @@
  * skipping them. */
 #define LEVEL_FIELDS(X)                                                                                                \
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
+    X(log, command, 6, 6)                                                                                              \
+    X(log, deployment, 1400, 6)                                                                                        \
     X(log, deployment, 1300, 6)                                                                                        \
     X(log, stack_rollback, 1300, 6)                                                                                    \
     X(log, stack_rollback, 1301, 6)                                                                                    \

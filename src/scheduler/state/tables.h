@@ -136,7 +136,14 @@
     COUNTER(1150, incident_entry_last, U64)                                                                            \
     TABLE(46, drill, DRILL, struct drill, EXEMPT, "kind target phase result", drills, drill_last,                      \
           .check = drills_fault)                                                                                       \
-    COUNTER(1160, drill_last, U64)
+    COUNTER(1160, drill_last, U64)                                                                                     \
+    TABLE(47, deployment, DEPLOYMENT, struct deployment_record, EXEMPT, "role source user phase", deployments,         \
+          deployment_last, .check = deployments_fault)                                                                 \
+    TABLE(48, deployment_part, DEPLOYMENT_PART, struct deployment_part, LARGE, "deployment first", deployment_parts,   \
+          deployment_part_last, NO_HOOKS)                                                                              \
+    COUNTER(1410, deployment_last, U64)                                                                                \
+    COUNTER(1411, deployment_part_last, U64)                                                                           \
+    COUNTER(1412, deployments_active, U64)
 
 #define TABLES_SKIP(...)
 #define TABLES(X)         STATE_TABLES(X, TABLES_SKIP, TABLES_SKIP)
@@ -161,6 +168,7 @@
 #include "scheduler/state/requests/idempotency.h"
 #include "scheduler/state/requests/retired_names.h"
 #include "scheduler/state/secrets.h"
+#include "scheduler/state/services/deployments.h"
 #include "scheduler/state/services/locks.h"
 #include "scheduler/state/services/pulled_tags.h"
 #include "scheduler/state/services/services.h"

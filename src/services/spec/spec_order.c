@@ -90,3 +90,12 @@ const char *order_rank(struct order_node *nodes, size_t count) {
     free(path);
     return cycle;
 }
+
+bool spec_is_migration(const Conclave__Services__Spec *spec, bool has_no_copies) {
+    struct policy policy;
+    if (spec->schedule) return spec_is_awaited(spec) && !spec_is_off(spec);
+    if (has_no_copies || spec_read(spec, &policy, NULL)) return false;
+    bool runs_once = policy.restart.condition == RESTART_NONE;
+    policy_done(&policy);
+    return runs_once;
+}

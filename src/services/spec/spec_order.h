@@ -15,6 +15,9 @@ enum condition { CONDITION_STARTED, CONDITION_HEALTHY, CONDITION_COMPLETED, COND
 enum condition dependency_condition(const Conclave__Services__Dependency *dependency);
 const char *condition_name(enum condition condition); /* "service_started" */
 
+/* A migration is a job that runs with its deployment, or a service that is never restarted. */
+bool spec_is_migration(const Conclave__Services__Spec *spec, bool has_no_copies);
+
 static inline bool spec_is_awaited(const Conclave__Services__Spec *spec) {
     return spec->schedule && spec->schedule->awaited;
 }

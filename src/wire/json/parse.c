@@ -226,6 +226,14 @@ static int number_read(struct json_parser *p, ProtobufCType type, void *slot) {
     return wrong ? parse_fail(p, wrong) : 0;
 }
 
+static int document_read(struct json_parser *p, char **ret) {
+    const uint8_t *begin = p->lex.p;
+    const char *wrong = json_skip(&p->lex, JSON_DEPTH_MAX - p->depth);
+    if (wrong) return parse_fail(p, wrong);
+    *ret = arena_strndup(p->arena, (const char *)begin, (size_t)(p->lex.p - begin));
+    return *ret ? 0 : parse_no_memory(p);
+}
+
 static int value_read(struct json_parser *p, const ProtobufCFieldDescriptor *f, struct json_slot *slot) {
     size_t len;
     slot->is_set = true;
@@ -233,6 +241,8 @@ static int value_read(struct json_parser *p, const ProtobufCFieldDescriptor *f, 
     case PROTOBUF_C_TYPE_MESSAGE:
         return message_read(p, f->descriptor, slot->p);
     case PROTOBUF_C_TYPE_STRING:
+        if (f->default_value && !strcmp(f->default_value, "{}") && json_peek(&p->lex) == '{')
+            return document_read(p, slot->p);
         return string_read(p, slot->p, &len);
     case PROTOBUF_C_TYPE_BYTES:
         return bytes_read(p, slot->p);

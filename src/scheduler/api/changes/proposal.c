@@ -71,7 +71,7 @@ static void port_waits_choose(const struct call *call, const Conclave__Log__Comm
     const Conclave__Log__ServicePutAll *all = command->service_put_all;
     if (!all && !command->service_put) return;
     struct planner *planner = planning_planner(call->parts->planning);
-    bool is_old = is_from_client_before_0_5(call->request);
+    bool is_old = !call->step && is_from_client_before_0_5(call->request);
     for (size_t i = 0; i < (all ? all->n_puts : 1); i++) {
         const Conclave__Log__ServicePut *put = all ? all->puts[i] : command->service_put;
         planner_port_wait_exempt(planner, put->name, is_old);
@@ -86,9 +86,11 @@ bool call_propose_with(const struct call *call, const struct command *command, s
         command->message->idempotency = &p->key.message;
     }
     port_waits_choose(call, command->message);
+    command->message->step = call->step ? call->step->progress : NULL;
     int rc = options.submit ? options.submit(call, command, on_applied, p)
                             : leader_propose(call->lead, call->principal, command, on_applied, p);
     command->message->idempotency = NULL;
+    command->message->step = NULL;
     if (rc == 0) return true;
     pending_free(p);
     call_reply_not_proposed(call, rc);

@@ -25,6 +25,7 @@ static const struct format {
     {&conclave__catalog__volume_changed__descriptor, .complete = volume_response_complete},
     {&conclave__secrets__changed__descriptor, .complete = secret_response_complete},
     {&conclave__stacks__ticket__descriptor, .complete = ticket_response_complete},
+    {&conclave__deployments__started__descriptor, .complete = deployment_response_complete},
     {&conclave__backup_api__started__descriptor, .complete = backup_run_response_complete},
     {&conclave__drill_api__started__descriptor, .complete = drill_response_complete},
     {&conclave__backup_api__key__descriptor, .send = recovery_key_response_send},

@@ -61,6 +61,12 @@ void ticket_response_complete(const Conclave__Log__ChangeResult *result, struct 
     ((Conclave__Stacks__Ticket *)message)->ticket = result->number;
 }
 
+void deployment_response_complete(const Conclave__Log__ChangeResult *result, struct arena *arena,
+                                  ProtobufCMessage *message) {
+    (void)arena;
+    if (result->number) ((Conclave__Deployments__Started *)message)->number = result->number;
+}
+
 void backup_run_response_complete(const Conclave__Log__ChangeResult *result, struct arena *arena,
                                   ProtobufCMessage *message) {
     (void)arena;

@@ -4,13 +4,13 @@
 #include <string.h>
 
 #include "conclave/stacks.pb-c.h"
-#include "conclave/stacks.pb-c.h"
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/relay.h"
 #include "scheduler/api/services/service_writes.h"
 #include "scheduler/api/services/shown_revisions.h"
 #include "scheduler/api/services/stack_calls.h"
+#include "scheduler/state/services/deployments.h"
 #include "scheduler/state/sight.h"
 
 /* Without a role, a running stack is preferred to a removed one. NULL: the call is answered. */
@@ -86,5 +86,6 @@ void serve_abort_deployment(struct call *call) {
 void serve_begin_deployment(struct call *call) {
     Conclave__Stacks__Ticket draft = CONCLAVE__STACKS__TICKET__INIT;
     draft.has_staging = draft.staging = state_config(call->lead->state)->level >= STAGING_LEVEL;
+    draft.has_runs_deployments = draft.runs_deployments = state_config(call->lead->state)->level >= DEPLOYMENTS_LEVEL;
     call_propose(call, COMMAND(deployment_begin, ), &draft.base);
 }

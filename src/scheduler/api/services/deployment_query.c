@@ -15,17 +15,27 @@ static bool text_copy(struct arena *arena, bool given, const char *text, char **
     return *ret || !given;
 }
 
+static int replaced_add(const struct call *call, char *name, Conclave__Log__Deployment *d, struct err *err) {
+    const struct service *service = state_service_by_name(call->lead->state, name);
+    if (!service || service->removed) return 0;
+    if (run_rights_service(call->caller, call->lead->state, service, false, err)) return err->code;
+    d->replaces[d->n_replaces++] = name;
+    return 0;
+}
+
 static int replaces_read(const struct call *call, struct arena *arena, char *names, Conclave__Log__Deployment *d,
                          struct err *err) {
+    const struct call_step *step = call->step;
     char *rest = NULL;
-    d->replaces = arena_alloc(arena, (strlen(names) / 2 + 1) * sizeof *d->replaces);
+    size_t count = step ? step->replace_count : strlen(names) / 2 + 1;
+    d->removes = d->replaces = arena_alloc(arena, count * sizeof *d->replaces);
     if (!d->replaces) return err_set(err, ERR_LIMIT, "The request is too large");
-    for (char *name = strtok_r(names, ",", &rest); name; name = strtok_r(NULL, ",", &rest)) {
-        const struct service *service = state_service_by_name(call->lead->state, name);
-        if (!service || service->removed) continue;
-        if (run_rights_service(call->caller, call->lead->state, service, false, err)) return err->code;
-        d->replaces[d->n_replaces++] = name;
+    for (size_t i = 0; step && i < count; i++) {
+        if (replaced_add(call, step->replaces[i], d, err)) return err->code;
+        if (i < step->remove_count) d->n_removes = d->n_replaces;
     }
+    for (char *name = step ? NULL : strtok_r(names, ",", &rest); name; name = strtok_r(NULL, ",", &rest))
+        if (replaced_add(call, name, d, err)) return err->code;
     return 0;
 }
 
@@ -51,7 +61,7 @@ int deployment_query_read(const struct call *call, struct arena *arena, Conclave
         return err_set(
             err, ERR_INVALID,
             "ticket: this parameter is required for a deployment; get one with POST /conclave/v1/deployments");
-    if (names && replaces_read(call, arena, names, &d, err)) return err->code;
+    if ((names || call->step) && replaces_read(call, arena, names, &d, err)) return err->code;
     *ret = arena_message(arena, sizeof d, &d);
     return *ret ? 0 : err_set(err, ERR_LIMIT, "The request is too large");
 }
@@ -77,7 +87,8 @@ static void start_options_attach(const struct call *call, Conclave__Log__Service
         (void)name_set_add(&names, puts[i]->name);
     for (size_t i = 0; i < count; i++) {
         puts[i]->has_no_fallback = puts[i]->no_fallback = call->args->no_fallback;
-        puts[i]->has_no_start = puts[i]->no_start = call->args->no_start;
+        puts[i]->has_no_start = puts[i]->no_start =
+            call->args->no_start || (call->step && call->step->no_start && call->step->no_start[i]);
         puts[i]->has_no_deps = puts[i]->no_deps =
             no_deps && skips_dependencies(call->lead->state, &names, puts[i]->spec);
     }

@@ -5,6 +5,7 @@
 
 #include "scheduler/api/services/shown_revisions.h"
 #include "scheduler/api/services/stack_calls.h"
+#include "scheduler/state/services/deployments.h"
 #include "scheduler/state/services/order.h"
 #include "scheduler/state/services/setup_steps.h"
 #include "services/spec/spec_order.h"
@@ -33,6 +34,9 @@ static void revision_write(struct json_writer *w, const struct state *state, con
     member_u64(w, "id", r->number);
     member_string(w, "action", revision_action_name(r));
     member_string(w, "status", revision_status_name(r));
+    if (revision_in_progress(r))
+        member_string(w, "phase",
+                      deployment_phase_name(r->status == REVISION_SUBMITTING ? DEPLOY_SWITCHING : DEPLOY_DEPLOYING));
     member_u64(w, "created_wall_ms", r->created_wall_ms);
     text_write(w, "user", r->user);
     text_write(w, "message", r->message);
@@ -103,6 +107,7 @@ const struct revision *stack_rollback_target(const struct state *state, const st
 void stack_history_serve(const struct call *call, const struct stack_record *stack) {
     const struct state *state = call->lead->state;
     const struct revision *target = stack_rollback_target(state, stack);
+    const struct deployment_record *deployment = stack_active_deployment(state, stack->role, stack->name);
     struct json_writer w;
     struct buf body;
     buf_init(&body, CALL_ANSWER_MAX);
@@ -110,6 +115,8 @@ void stack_history_serve(const struct call *call, const struct stack_record *sta
     json_begin_object(&w);
     member_string(&w, "stack", stack->name);
     member_string(&w, "role", stack->role);
+    text_write(&w, "phase", stack_phase_name(state, stack->role, stack->name));
+    number_write(&w, "deployment", deployment ? deployment->number : 0);
     number_write(&w, "rollback_to", target ? target->ordinal : 0);
     number_write(&w, "removed_wall_ms", stack->removed_wall_ms);
     if (stack->removed_wall_ms) member_u64(&w, "expires_wall_ms", stack->removed_wall_ms + STACK_REMOVED_KEEP_MS);

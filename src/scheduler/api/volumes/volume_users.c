@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/name_set.h"
 
 #define SHORT_LIST 6
 #define AHEAD      4 /* mounts, whose names are fetched while this one is looked up */
@@ -73,8 +74,13 @@ void volume_users_find(const struct state *state, Conclave__Log__ServicePut *con
         for (size_t k = 0; k < puts[i]->spec->n_volumes; k++)
             use_add(ret, role, puts[i]->spec->volumes[k]);
     }
+    const Conclave__Log__Deployment *deployment = count ? puts[0]->deployment : NULL;
+    struct map leaving = {0};
+    for (size_t i = 0; deployment && i < deployment->n_removes; i++)
+        (void)name_set_add(&leaving, deployment->removes[i]);
     for (const struct service *s = NULL; slab_count(&ret->uses) && (s = state_service_next(state, s ? s->number : 0));)
-        if (!s->removed) service_enter(state, ret, s, whole);
+        if (!s->removed && !name_set_find(&leaving, s->name)) service_enter(state, ret, s, whole);
+    map_done(&leaving);
 }
 
 const struct volume_use *volume_use_of(const struct volume_users *users, const char *role, const char *name) {

@@ -161,6 +161,9 @@ enum outcome_code prepared_puts_apply(struct apply *a, const Conclave__Log__Serv
         a->uncontested = requests[i].spec;
         changed |= edit ? edit_apply(a, edit) : put_apply(a, c->puts[i], &prepared->items[i]) == OUTCOME_OK;
     }
+    const Conclave__Log__Deployment *deployment = code == OUTCOME_OK && c->n_puts ? c->puts[0]->deployment : NULL;
+    deployment_removals_apply(a, deployment);
+    changed |= deployment && deployment->n_removes;
     return code != OUTCOME_OK ? code : changed ? OUTCOME_OK : OUTCOME_NO_CHANGE;
 }
 

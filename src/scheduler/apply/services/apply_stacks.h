@@ -4,6 +4,7 @@
  *   apply_stack_rollback.c   rollbacks, verdicts and purges
  *   apply_stack_history.c    records the revisions
  *   apply_deployment.c       tickets, and the order of overlapping deployments
+ *   apply_deployment_steps.c the records of deployments that the leader runs
  *   apply_staging.c          what a deployment uploads before it is accepted */
 #ifndef CONCLAVE_SCHEDULER_APPLY_SERVICES_APPLY_STACKS_H
 #define CONCLAVE_SCHEDULER_APPLY_SERVICES_APPLY_STACKS_H
@@ -40,6 +41,14 @@ bool service_claim(struct state *state, const struct service *service, uint64_t 
 void tickets_follow(struct apply *a, const Conclave__Log__Command *command);
 /* Records what a rollback must know about the slot's copy: that it writes volumes, or has run to completion. */
 void version_facts_follow(struct apply *a, const struct slot *slot, const struct task *task);
+
+/* ---- apply_deployment_steps.c ---- */
+/* Refuses a step of a deployment that has ended or was canceled. */
+enum outcome_code deployment_step_check(struct apply *a, const Conclave__Log__DeploymentStep *c);
+/* Records the step in the envelope of an accepted command. state_apply calls it after tickets_follow. */
+void deployment_step_follow(struct apply *a, const Conclave__Log__Command *command);
+/* Removes the services that go with the switch. `d` may be NULL. */
+void deployment_removals_apply(struct apply *a, const Conclave__Log__Deployment *d);
 
 /* ---- apply_staging.c ---- */
 /* Commits what was staged for these accepted puts. Returns whether there was anything. */

@@ -22,6 +22,8 @@
 #include "scheduler/reader/shares.h"
 #include "scheduler/reader/volumes/volume_rows.h"
 #include "scheduler/state/services/builds.h"
+#include "scheduler/state/services/deployments.h"
+#include "scheduler/state/services/stacks.h"
 #include "services/body/compose.h"
 #include "services/body/conceal.h"
 #include "services/proxy/urls.h"
@@ -89,6 +91,8 @@ static void stack_write(struct json_writer *w, const struct state *state, const 
     const struct policy *policy = &version->policy;
     member_string(w, "stack", version->parsed->stack);
     member_string(w, "stack_service", version->parsed->stack_service);
+    const char *phase = stack_phase_name(state, version_role(state, version), version->parsed->stack);
+    if (phase) member_string(w, "stack_phase", phase);
     if (version->parsed->one_off) member_string(w, "one_off_of", version->parsed->one_off->service);
     if (version->parsed->global) member_bool(w, "global", true);
     member_array(w, "volumes");
@@ -257,6 +261,7 @@ void service_write(struct json_writer *w, const struct question *q, const struct
     if (s) service_changes_write(w, s);
     if (s && s->ticket) member_u64(w, "ticket", s->ticket);
     if (state_pins_images(view->state)) member_bool(w, "pins_images", true);
+    if (state_config(view->state)->level >= DEPLOYMENTS_LEVEL) member_bool(w, "runs_deployments", true);
     listing_done(&l);
 }
 

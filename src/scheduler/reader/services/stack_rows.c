@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "scheduler/reader/services/stack_details.h"
+#include "scheduler/state/services/deployments.h"
 
 #define REASON_BYTES 8192
 #define VOLUMES_MAX  100 /* that one row names */
@@ -133,6 +134,8 @@ void stacks_write(struct json_writer *w, const struct question *q, const struct 
         if (!page_takes(&page)) continue;
         json_begin_object(w);
         summary_write(w, first, next);
+        const char *phase = stack_phase_name(view->state, first->role, stack_of(first));
+        if (phase) member_string(w, "phase", phase);
         if (q->details) details_write(w, view, &outages, first, next);
         json_end_object(w);
     }

@@ -63,6 +63,8 @@ static uint64_t move_in_progress(const struct state *state, uint64_t number) {
 
 static uint64_t number_of(const struct state *state, const Conclave__Log__Command *c) {
     if (c->deployment_begin) return state_last_ticket(state);
+    if (c->deployment_submit)
+        return c->deployment_submit->has_number ? c->deployment_submit->number : state->deployment_last;
     if (c->backup_run) return state->backup_run_last;
     if (c->drill_begin) return state->drill_last;
     if (c->join_token_add) return state->join_token_last;
