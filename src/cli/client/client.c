@@ -171,26 +171,41 @@ static bool transfers_finish(CURLM *multi, const struct transfer *transfers, siz
     return responded;
 }
 
-/* Asks all masters at once. With `first_only`, those that are slower than the first have neither status nor error. */
-static void request_all(const struct options *o, const struct request *r, struct answer *ret, bool first_only) {
+/* Runs and closes the transfers. With `first_only`, those slower than the first have neither status nor error. */
+static void transfers_run(struct transfer *transfers, size_t count, bool first_only) {
     CURLM *multi = curl_multi_init();
-    struct transfer transfers[MASTERS_MAX] = {0};
     int running = 1;
     CHECK(multi);
-    for (size_t i = 0; i < o->master_count; i++) {
-        if (fails_immediately(o->masters[i], r, &ret[i])) continue;
-        transfers[i] = transfer_open(o->masters[i], r, &ret[i]);
-        curl_multi_add_handle(multi, transfers[i].easy);
-    }
+    for (size_t i = 0; i < count; i++)
+        if (transfers[i].easy) curl_multi_add_handle(multi, transfers[i].easy);
     while (running && curl_multi_perform(multi, &running) == CURLM_OK) { /* Every transfer has a timeout. */
-        if (transfers_finish(multi, transfers, o->master_count) && first_only) break;
+        if (transfers_finish(multi, transfers, count) && first_only) break;
         if (running) (void)curl_multi_poll(multi, NULL, 0, 100, NULL);
     }
-    for (size_t i = 0; i < o->master_count; i++) {
+    for (size_t i = 0; i < count; i++) {
         if (transfers[i].easy) curl_multi_remove_handle(multi, transfers[i].easy);
         transfer_close(&transfers[i]);
     }
     curl_multi_cleanup(multi);
+}
+
+/* Asks all masters at once. */
+static void request_all(const struct options *o, const struct request *r, struct answer *ret, bool first_only) {
+    struct transfer transfers[MASTERS_MAX] = {0};
+    for (size_t i = 0; i < o->master_count; i++)
+        if (!fails_immediately(o->masters[i], r, &ret[i])) transfers[i] = transfer_open(o->masters[i], r, &ret[i]);
+    transfers_run(transfers, o->master_count, first_only);
+}
+
+void client_request_batch(const char *host_port, const struct request *requests, size_t count, struct answer *ret) {
+    struct transfer transfers[CLIENT_BATCH_MAX] = {0};
+    CHECK(count <= CLIENT_BATCH_MAX);
+    for (size_t i = 0; i < count; i++) {
+        CHECK(!is_change(&requests[i]) || is_dry_run(&requests[i]));
+        if (!fails_immediately(host_port, &requests[i], &ret[i]))
+            transfers[i] = transfer_open(host_port, &requests[i], &ret[i]);
+    }
+    transfers_run(transfers, count, false);
 }
 
 /* Discovery probes only direct routes. This marks the followers that are silent behind the gateway as down too. */
@@ -338,11 +353,16 @@ static int answer_error(const struct answer *a, const char *host_port, struct er
     return err_set(err, code, "%s: HTTP %d: %.*s", host_port, a->status, len, text);
 }
 
-/* Judges what a master's answer means for the cluster. Returns 0 for success, ERR_NO_QUORUM if another master may know
- * more, and otherwise the final error with its text. */
-static int answer_judge(const struct answer *a, const char *host_port, struct err *err) {
+int answer_judge(const struct answer *a, const char *host_port, struct err *err) {
     if (a->status >= 200 && a->status < 300) return 0;
     return err_with_cause(err, a->cause, answer_error(a, host_port, err));
+}
+
+int client_status_error(int status, int cause, const char *text, struct err *err) {
+    const struct answer a = {
+        .status = status, .cause = cause, .body = {.data = (uint8_t *)(uintptr_t)text, .len = strlen(text)}};
+    CHECK(status >= 400);
+    return answer_judge(&a, "the leader", err);
 }
 
 struct lines {

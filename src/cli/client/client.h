@@ -13,6 +13,7 @@
 #include "wire/arena.h"
 
 #define CLIENT_ANSWER_MAX (256u << 20) /* bytes of one answer */
+#define CLIENT_BATCH_MAX  32
 
 struct answer {
     int status;        /* of HTTP; 0 when no answer came, and then `err` says why */
@@ -32,6 +33,11 @@ struct answer {
 void answer_done(struct answer *a);
 /* Whether credentials or a right are missing, or the server is not trusted. *err then says what to do. */
 bool answer_refused(const struct answer *a, struct err *err);
+/* Judges what a master's answer means for the cluster. Returns 0 for success, ERR_NO_QUORUM if another master may know
+ * more, and otherwise the final error with its text. */
+int answer_judge(const struct answer *a, const char *host_port, struct err *err);
+/* The same for an error response that the leader has recorded. `cause` is an enum err_cause. */
+int client_status_error(int status, int cause, const char *text, struct err *err);
 
 /* Takes the body of a 200 answer as it arrives, so that it may have any length. */
 struct body_sink {
@@ -78,6 +84,8 @@ int client_bytes(const char *host_port, const struct request *request,
                  bool (*on_bytes)(void *ctx, const uint8_t *data, size_t len), void *ctx, struct err *err);
 /* Sends the request to all masters of the options at once, and fills ret[0..master_count). */
 void client_request_all(const struct options *o, const struct request *request, struct answer *ret);
+/* Sends up to CLIENT_BATCH_MAX reads or dry runs to one HOST:PORT at once, and fills ret[0..count). */
+void client_request_batch(const char *host_port, const struct request *requests, size_t count, struct answer *ret);
 /* Sends a read to all masters at once. Returns the index of the first that responds, or master_count if none does. */
 size_t client_first_responding(const struct options *o, const struct request *request);
 /* Replaces the addresses of a saved login with those of the current members. Explicit addresses stay as they are. */

@@ -21,14 +21,53 @@ struct down {
     uint64_t timeout_s;
 };
 
-int compose_remove(struct compose *c, struct deployed_services services) {
+static const char **names_of(struct compose *c, struct deployed_services services) {
     const char **names = arena_alloc(&c->client.arena, services.count * sizeof *names);
     CHECK(names);
-    for (size_t i = 0; i < services.count; i++) {
+    for (size_t i = 0; i < services.count; i++)
         names[i] = services.items[i].view->services[0]->name;
-        if (c->dry_run) service_say(&c->client, "%s: would be removed", names[i]);
-    }
+    return names;
+}
+
+int compose_remove(struct compose *c, struct deployed_services services) {
+    const char **names = names_of(c, services);
+    for (size_t i = 0; c->dry_run && i < services.count; i++)
+        service_say(&c->client, "%s: would be removed", names[i]);
     return c->dry_run ? 0 : services_remove(&c->client, &(struct waiting){0}, NULL, names, services.count, false);
+}
+
+/* As in the releases, the volumes stay if the command gives up waiting for the services. */
+static int removal_submit(struct compose *c, struct deployed_services services, uint64_t timeout_s,
+                          const VolumeList *volumes, bool *ret_trashed) {
+    struct volume_removal *removals = NULL;
+    struct intent intent;
+    intent_init(&intent, &c->client, c->client.stack);
+    intent.reports_stops = true;
+    compose_grace_describe(&intent, timeout_s);
+    compose_volumes_describe(&intent, volumes, &removals);
+    int rc = services_remove_with(&intent, names_of(c, services), services.count);
+    if (rc == 1 && removals) intent_cancel(&intent, NULL);
+    if (rc == 0 && removals) rc = intent_await(&intent, DEPLOY_DONE);
+    if (rc == 0 && removals) rc = compose_volumes_report(&intent, removals, ret_trashed);
+    intent_done(&intent);
+    return rc;
+}
+
+/* `volumes` and `ret_trashed` may be NULL. */
+static int removal_run(struct compose *c, struct deployed_services services, uint64_t timeout_s,
+                       const VolumeList *volumes, bool *ret_trashed) {
+    struct service_client *client = &c->client;
+    const char *undone = client->undone;
+    bool has_volumes = volumes && volumes->n_volumes;
+    int rc = !c->dry_run && (services.count || has_volumes) ? order_begin(client) : 0;
+    if (rc == 0 && client->submits && !c->dry_run && (has_volumes || timeout_s != NO_TIMEOUT))
+        return removal_submit(c, services, timeout_s, volumes, ret_trashed);
+    client->undone = "the services were not removed";
+    if (rc == 0 && timeout_s != NO_TIMEOUT) rc = compose_stop(c, services, timeout_s);
+    client->undone = has_volumes ? "the volumes were not deleted" : undone;
+    if (rc == 0) rc = compose_remove(c, services);
+    client->undone = undone;
+    return rc ? rc : compose_volumes_delete(c, volumes, ret_trashed);
 }
 
 static int deletion_confirm(struct compose *c, const VolumeList *list) {
@@ -120,9 +159,8 @@ static int down(struct compose *c, const struct down *d) {
         options_announce_cluster(); /* The stack may be running in another one. */
         service_say(&c->client, "stack %s has no services to remove", c->client.stack);
     }
-    if (rc == 0 && d->timeout_s != NO_TIMEOUT) rc = compose_stop(c, services, d->timeout_s);
-    if (rc == 0) rc = compose_remove(c, services);
-    if (rc == 0) rc = compose_volumes_delete(c, volumes, &trashed);
+    if (d->images) c->client.undone = "the images were not removed";
+    if (rc == 0) rc = removal_run(c, services, d->timeout_s, volumes, &trashed);
     if (rc == 0 && volumes && trashed) undo_report(c, volumes->volumes[0]->role);
     return rc || !d->images ? rc : images_remove(c, c->has_file && !strcmp(d->images, "all"));
 }
@@ -150,7 +188,9 @@ static int stopped_remove(struct compose *c, bool stop, bool force, bool with_vo
     size_t count = 0;
     c->client.repository_confirmed = force;
     int rc = compose_deployed(c, c->operands, 0, &services);
+    c->client.undone = "the services were not removed";
     if (rc == 0 && stop) rc = compose_stop(c, services, NO_TIMEOUT);
+    c->client.undone = NULL;
     if (rc) return rc;
     for (size_t i = 0; i < services.count; i++)
         if (stop || !service_is_active(services.items[i].view)) services.items[count++] = services.items[i];
@@ -160,8 +200,7 @@ static int stopped_remove(struct compose *c, bool stop, bool force, bool with_vo
         fprintf(stderr, "Going to remove %s\n", services.items[i].view->services[0]->name);
     if (count == 0 || !(force || c->dry_run || compose_confirm("Are you sure?"))) return 0;
     if (with_volumes) rc = compose_volumes_select(c, services, VOLUMES_ANONYMOUS, &volumes);
-    if (rc == 0) rc = compose_remove(c, services);
-    return rc ? rc : compose_volumes_delete(c, volumes, NULL);
+    return rc ? rc : removal_run(c, services, NO_TIMEOUT, volumes, NULL);
 }
 
 CLI_COMMAND("compose", "rm", compose_rm_main, "[SERVICE...]", .help = "remove stopped services");

@@ -21,20 +21,26 @@
 
 #define STATUS(name) CONCLAVE__IMAGES__PULL_STATUS__STATE__##name
 
+static const char *pull_body(struct service_client *c, const struct compose_service *of, const char *image,
+                             const char *role) {
+    struct compose_service service = *of;
+    Conclave__Services__Spec spec = *service.spec;
+    spec.image = (char *)image;
+    service.spec = &spec;
+    service.role = role;
+    return service_json(c, &service);
+}
+
 /* The request and the response are freed, because a pull may be polled for hours. */
 static int pull_request(struct service_client *c, const struct image_choice *choice, uint32_t attempt, bool dry_run,
                         Conclave__Images__Pull *ret) {
-    struct compose_service service = *choice->image.service;
-    Conclave__Services__Spec spec = *service.spec;
+    const struct compose_service *service = choice->image.service;
     const Conclave__Images__Pull *pull = NULL;
     struct arena lasting = c->arena;
-    spec.image = (char *)choice->name;
-    service.spec = &spec;
-    service.role = choice->image.role;
     arena_init(&c->arena, CLIENT_ANSWER_MAX);
-    const struct api_call *call =
-        API_JSON(pull_service_image, service_json(c, &service), &pull, .name = service.name, .attempt = attempt,
-                 .ticket = c->ticket, .dry_run = dry_run, .cached = dry_run || choice->pull == PULL_CACHED);
+    const struct api_call *call = API_JSON(pull_service_image, pull_body(c, service, choice->name, choice->image.role),
+                                           &pull, .name = service->name, .attempt = attempt, .ticket = c->ticket,
+                                           .dry_run = dry_run, .cached = dry_run || choice->pull == PULL_CACHED);
     int rc = service_post(c, call, NULL);
     if (rc == 0) {
         *ret = *pull;
@@ -97,30 +103,48 @@ static int last_push_find(struct service_client *c, struct image_choice *choice,
     return 0;
 }
 
-static int choice_find(struct service_client *c, struct compose_service *service, struct image_choice *ret) {
+static int choice_begin(struct service_client *c, struct compose_service *service, struct image_choice *ret) {
     const struct stack_build *build = service->build;
     const char *name = build ? build->instead_of : service->spec->image;
-    struct pushed_reference pushed;
     for (size_t i = 0; !build && name && i < service->stack->count; i++) {
         const struct stack_build *other = service->stack->services[i].build;
         if (other && image_names_equal(other->local_name, name)) build = other;
     }
     *ret = (struct image_choice){.image = {.service = service, .build = build},
                                  .name = build && !build->instead_of ? NULL : name};
-    if (!build && !name) return 0;
-    int rc = service_image_find(c, &ret->image, false);
-    if (rc == 0 && ret->name) rc = last_pull_find(c, ret);
-    if (rc || (!build && !image_is_pushed(name))) return rc;
-    return pushed_reference_read(build ? build->name : name, &pushed) ? last_push_find(c, ret, &pushed) : 0;
+    return build || name ? service_image_find(c, &ret->image, false) : 0;
+}
+
+static int choice_finish(struct service_client *c, struct image_choice *choice) {
+    const struct stack_build *build = choice->image.build;
+    struct pushed_reference pushed;
+    int rc = choice->name ? last_pull_find(c, choice) : 0;
+    if (rc || (!build && !image_is_pushed(choice->name))) return rc;
+    return pushed_reference_read(build ? build->name : choice->name, &pushed) ? last_push_find(c, choice, &pushed) : 0;
+}
+
+static void last_pull_ahead(struct service_client *c, const struct image_choice *choice) {
+    const struct compose_service *service = choice->image.service;
+    service_call_ahead(c, API_JSON(pull_service_image, pull_body(c, service, choice->name, choice->image.role), NULL,
+                                   .name = service->name, .ticket = c->ticket, .dry_run = true, .cached = true));
 }
 
 int image_choices_find(struct service_client *c, struct compose_service *const *services, size_t count,
                        struct image_choice **ret) {
+    int rc = 0;
     *ret = arena_alloc(&c->arena, (count + 1) * sizeof **ret);
     CHECK(*ret);
     for (size_t i = 0; i < count; i++)
-        if (choice_find(c, services[i], *ret + i)) return err_wrap(&c->err, "%s", services[i]->name);
-    return 0;
+        service_look_ahead(c, services[i]->name);
+    for (size_t i = 0; rc == 0 && i < count; i++)
+        if (choice_begin(c, services[i], *ret + i)) rc = err_wrap(&c->err, "%s", services[i]->name);
+    prefetch_clear(&c->prefetch);
+    for (size_t i = 0; rc == 0 && i < count; i++)
+        if ((*ret)[i].name) last_pull_ahead(c, *ret + i);
+    for (size_t i = 0; rc == 0 && i < count; i++)
+        if (choice_finish(c, *ret + i)) rc = err_wrap(&c->err, "%s", services[i]->name);
+    prefetch_clear(&c->prefetch);
+    return rc;
 }
 
 bool image_is_pullable(const struct image_choice *choice) {

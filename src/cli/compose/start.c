@@ -18,6 +18,16 @@ static void dependents_choose(const struct compose *c, struct deployed_services 
             chosen[i] |= chosen[k] && startup_restarts_with(c, all.items[i].key, all.items[k].key);
 }
 
+static int actions_submit(struct startup *s, struct intent *intent) {
+    intent_init(intent, &s->compose->client, s->compose->client.stack);
+    for (size_t i = 0; i < s->count; i++)
+        (void)intent_add(intent, s->members[i].name, NULL);
+    startup_describe(s, intent);
+    s->intent = intent;
+    int rc = intent_submit(intent);
+    return rc ? rc : intent_await(intent, DEPLOY_DEPLOYING);
+}
+
 static int services_start(struct startup *s, enum startup_action action, bool no_deps) {
     struct compose *c = s->compose;
     struct awaited awaited[COMPOSE_FILE_SERVICES];
@@ -49,7 +59,13 @@ static int services_start(struct startup *s, enum startup_action action, bool no
                                     .known_end_ms = service_last_end_ms(view)};
     }
     const struct waiting how = startup_waiting(s);
-    return c->dry_run ? 0 : service_wait(&c->client, &how, awaited, s->count);
+    struct intent intent = {0};
+    if (c->dry_run) return 0;
+    if (c->client.submits && s->count) rc = actions_submit(s, &intent);
+    if (rc == 0) rc = service_wait(&c->client, &how, awaited, s->count);
+    intent_done(&intent);
+    s->intent = NULL;
+    return rc;
 }
 
 CLI_COMMAND("compose", "start", compose_start_main, "[SERVICE...]", .help = "start stopped services");

@@ -13,6 +13,7 @@
 #include "services/body/tree.h"
 #include "services/spec/exposed_ports.h"
 #include "services/spec/spec_order.h"
+#include "wire/health/service_start.h"
 #include "wire/health/services.h"
 
 typedef Conclave__Services__Dependency Dependency;
@@ -80,38 +81,92 @@ static struct goal goal_of(const struct startup *s, const struct startup_member 
 
 /* ---- actions ---- */
 
-/* A copy that has exited starts again only after its service was stopped. */
+void startup_describe(const struct startup *s, struct intent *intent) {
+    compose_grace_describe(intent, s->timeout_s);
+    for (const struct startup_member *m = s->members; m < s->members + s->count; m++) {
+        IntentService *entry = intent_find(intent, m->name);
+        const struct goal goal = goal_of(s, m);
+        entry->has_required = entry->required = goal.is_required;
+        entry->has_has_restart_policy = entry->has_restart_policy = startup_has_restart_policy(s, m);
+        if (m->action || !entry->action || goal.condition != CONDITION_STARTED)
+            entry->condition = (char *)condition_name(goal.condition);
+        if (!m->action) continue;
+        entry->action = (char *)(m->action == STARTUP_START ? "start" : "recreate");
+        entry->has_count = false;
+        for (const struct startup_member *other = s->members; other < s->members + s->count; other++) {
+            if (!need_of(s, m->spec, other)) continue;
+            entry->after = intent_list_grow(intent, entry->after, entry->n_after, sizeof *entry->after);
+            entry->after[entry->n_after++] = (char *)other->name;
+        }
+    }
+}
+
+/* Below feature level 6, the client takes the steps of an action. */
 static int action_send(struct startup *s, const struct startup_member *m, const ServiceView *view, uint64_t *version) {
     struct service_client *client = &s->compose->client;
     struct deployed_service service = {.view = (ServiceView *)view};
     const ServiceRow *row = view->services[0];
-    bool active = service_is_active(view), restarts = m->action == STARTUP_RESTART;
-    if (active && !row->stopped && !restarts && !service_is_backing_off(view)) {
-        if (!restarts_count_ended(view).unsuccessful) return 0;
-        return service_send(client, &(struct service_change){CHANGE_RETRY, .before = view}, version);
-    }
-    bool stops = row->stopped || row->job ? active : !row->running;
-    int rc = stops ? compose_stop(s->compose, (struct deployed_services){&service, 1}, s->timeout_s) : 0;
-    if (rc == 0 && (stops || row->stopped || !row->job))
+    const struct start_facts facts = {.is_stopped = row->stopped,
+                                      .is_job = row->job,
+                                      .runs_once = row->job && !row->cron && !spec_is_off(m->spec),
+                                      .is_active = service_is_active(view),
+                                      .is_running = row->running > 0,
+                                      .is_backing_off = service_is_backing_off(view),
+                                      .has_unsuccessful = restarts_count_ended(view).unsuccessful > 0};
+    const struct start_steps steps = start_steps_of(&facts, m->action == STARTUP_RESTART);
+    if (steps.retries) return service_send(client, &(struct service_change){CHANGE_RETRY, .before = view}, version);
+    client->undone = "some services were not started again";
+    int rc = steps.stops ? compose_stop(s->compose, (struct deployed_services){&service, 1}, s->timeout_s) : 0;
+    client->undone = NULL;
+    if (rc == 0 && steps.restarts)
         rc = service_send(client, &(struct service_change){CHANGE_RESTART, service.view, .keep_build = true}, version);
-    if (rc || !row->job || row->cron || spec_is_off(m->spec)) return rc;
+    if (rc || !steps.runs) return rc;
     rc = service_look(client, m->name, &client->arena, &service.view);
     if (rc || !service.view) return rc;
     return service_send(client, &(struct service_change){CHANGE_RUN, .before = service.view}, version);
 }
 
-static int action_take(struct startup *s, struct startup_member *m, const ServiceView *view, uint64_t *version) {
+/* Returns a dependency that has failed, or else one that has not settled, or NULL. */
+static const struct startup_member *obstacle_of(const struct startup *s, const struct startup_member *m) {
+    const struct startup_member *pending = NULL;
     for (const struct startup_member *other = s->members; other < s->members + s->count; other++) {
         if (!need_of(s, m->spec, other)) continue;
-        if (!other->has_settled) return WAIT_LONGER;
-        if (!other->has_failed) continue;
-        stack_report("%s: not started, because its dependency %s has failed", m->name, other->name);
-        return WAIT_FAILED;
+        if (other->has_failed) return other;
+        if (!other->has_settled) pending = other;
     }
+    return pending;
+}
+
+static int dependency_failure_report(const struct startup_member *m, const struct startup_member *dependency) {
+    stack_report("%s: not started, because its dependency %s has failed", m->name, dependency->name);
+    return WAIT_FAILED;
+}
+
+static int action_take(struct startup *s, struct startup_member *m, const ServiceView *view, uint64_t *version) {
+    const struct startup_member *obstacle = obstacle_of(s, m);
+    if (obstacle) return obstacle->has_failed ? dependency_failure_report(m, obstacle) : WAIT_LONGER;
     int rc = action_send(s, m, view, version);
     m->action = STARTUP_NONE;
     if (rc < 0) return rc;
     return rc ? WAIT_FAILED : WAIT_LONGER;
+}
+
+/* The leader waits longer for a dependency than this command does, so the command cancels what it gives up on. */
+static int action_watch(struct startup *s, struct startup_member *m, uint64_t *version) {
+    const struct startup_member *obstacle = obstacle_of(s, m);
+    const ServiceProgress *progress;
+    int rc = intent_poll(s->intent, m->name, &progress);
+    bool gives_up = rc == 0 && !progress->acted && !progress->skipped && obstacle && obstacle->has_failed;
+    if (gives_up) intent_cancel(s->intent, m->name);
+    if (gives_up) rc = intent_poll(s->intent, m->name, &progress);
+    if (rc || (!progress->acted && !progress->skipped)) return rc ? rc : WAIT_LONGER;
+    m->action = STARTUP_NONE;
+    if (progress->has_version) *version = progress->version;
+    if (progress->acted) return WAIT_LONGER;
+    if (gives_up) return dependency_failure_report(m, obstacle);
+    const Conclave__Deployments__Deployment *status = s->intent->status;
+    bool is_explained = status->report && status->report->n_errors && !status->failure_status;
+    return status->failed_phase && !is_explained ? intent_failure(s->intent) : WAIT_FAILED;
 }
 
 static int replaced_copies_kill(const struct startup *s, const ServiceView *view) {
@@ -239,10 +294,12 @@ static int member_judge(void *ctx, struct awaited *service, const ServiceView *v
     const ServiceRow *row = view->services[0];
     if (s->wait && s->wait_timeout_s && clock_mono_ms() - s->begun_ms > s->wait_timeout_s * 1000) {
         stack_report("%s: not healthy after %" PRIu64 " s; see conclave why %s", m->name, s->wait_timeout_s, m->name);
+        if (m->action && s->intent) intent_cancel(s->intent, m->name);
         return WAIT_FAILED;
     }
     if (m->port_wait_ms) return port_holds(s, m, view) ? WAIT_FOR_PORT : WAIT_SUCCEEDED;
-    if (m->action) return action_take(s, m, view, &service->version);
+    if (m->action)
+        return s->intent ? action_watch(s, m, &service->version) : action_take(s, m, view, &service->version);
     if (replaced_copies_kill(s, view)) return s->compose->client.err.code;
     bool is_steady = !row->stopped && !row->deployment && !row->waits_for && row->version == service->version;
     return is_steady && !row->cron ? copies_judge(s, m, view) : WAIT_AS_USUAL;
@@ -259,8 +316,15 @@ static void time_limit_pause(void *ctx, uint64_t ms) {
     s->begun_ms += ms;
 }
 
+static const char *actions_undone(void *ctx) {
+    const struct startup *s = ctx;
+    for (size_t i = 0; !s->intent && i < s->count; i++)
+        if (s->members[i].action && !s->members[i].has_settled) return "some services were not started";
+    return NULL;
+}
+
 struct waiting startup_waiting(struct startup *s) {
     s->begun_ms = clock_mono_ms();
     return (struct waiting){.ms = s->wait ? s->wait_timeout_s * 1000 : 0,
-                            .hooks = {member_judge, member_settled, s, time_limit_pause}};
+                            .hooks = {member_judge, member_settled, s, time_limit_pause, actions_undone}};
 }

@@ -7,6 +7,7 @@
 #define CONCLAVE_CLI_COMPOSE_STARTUP_H
 
 #include "cli/compose/compose.h"
+#include "cli/service/intent.h"
 #include "cli/service/wait.h"
 
 enum startup_action { STARTUP_NONE, STARTUP_START, STARTUP_RESTART };
@@ -23,6 +24,7 @@ struct startup_member {
 
 struct startup {
     struct compose *compose;
+    struct intent *intent;                     /* with which the leader takes the actions; NULL: this client does */
     bool wait;                                 /* --wait */
     bool unordered;                            /* depends_on is ignored unless it has restart: true */
     uint64_t wait_timeout_s, timeout_s;        /* --wait-timeout or 0; --timeout or NO_TIMEOUT */
@@ -37,6 +39,8 @@ struct startup {
         "wait-timeout", FLAG_U64, &(s).wait_timeout_s, 0, INT32_MAX, false, "S", "maximum time to wait, in seconds"    \
     }
 
+/* Adds the actions and the conditions to the intent, which has all members. */
+void startup_describe(const struct startup *s, struct intent *intent);
 /* Returns the options with which service_wait starts and awaits the members. */
 struct waiting startup_waiting(struct startup *s);
 /* Whether the file states a restart policy, as opposed to one that the cluster implies. */

@@ -7,8 +7,10 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "cli/compose/copies.h"
+#include "cli/service/stray_copies.h"
 #include "cli/service/wait.h"
 #include "cli/task/exec.h"
+#include "cli/term/interrupt.h"
 #include "wire/container_values.h"
 
 #define GRACE_MIN_MS 50
@@ -35,20 +37,54 @@ uint64_t compose_grace_ms(uint64_t timeout_s) {
     return timeout_s ? timeout_s * 1000 : GRACE_MIN_MS;
 }
 
+void compose_grace_describe(struct intent *intent, uint64_t timeout_s) {
+    intent->message.has_grace_ms = timeout_s != NO_TIMEOUT;
+    intent->message.grace_ms = intent->message.has_grace_ms ? compose_grace_ms(timeout_s) : 0;
+}
+
+static bool is_removing(const ServiceView *view) {
+    return !strcmp(view->services[0]->status, "removing");
+}
+
+static bool leader_stops(const struct compose *c, struct deployed_services services) {
+    return c->client.submits && !c->dry_run && services.count > 1;
+}
+
+/* Only `kill` has no grace period at all, and it keeps no order. */
+static int stops_submit(struct compose *c, struct deployed_services group, uint64_t grace_ms) {
+    struct intent intent;
+    intent_init(&intent, &c->client, c->client.stack);
+    intent.message.has_grace_ms = grace_ms != NO_TIMEOUT;
+    intent.message.grace_ms = intent.message.has_grace_ms ? grace_ms : 0;
+    intent.message.has_unordered = intent.message.unordered = grace_ms == 0;
+    for (size_t i = 0; i < group.count; i++) {
+        if (is_removing(group.items[i].view)) continue;
+        IntentService *s = intent_add(&intent, group.items[i].view->services[0]->name, group.items[i].view);
+        s->has_stop = s->stop = true;
+    }
+    int rc = intent.message.n_services ? intent_submit(&intent) : 0;
+    if (rc == 0 && intent.message.n_services) rc = intent_await(&intent, DEPLOY_DONE);
+    for (size_t i = 0; rc == 0 && i < group.count; i++)
+        stray_copies_note(&c->client.o, group.items[i].view);
+    intent_done(&intent);
+    return rc;
+}
+
 static int group_stop(struct compose *c, struct deployed_services group, uint64_t grace_ms) {
     struct service_client *client = &c->client;
     struct awaited *awaited = arena_alloc(&client->arena, group.count * sizeof *awaited);
     struct service_change change = {CHANGE_STOP, .has_grace = grace_ms != NO_TIMEOUT};
     uint64_t version;
-    int rc = 0;
+    int rc = leader_stops(c, group) ? stops_submit(c, group, grace_ms) : 0;
     CHECK(awaited);
     if (change.has_grace) change.grace_ms = grace_ms;
+    if (!c->dry_run) interrupt_catch(); /* All requests are sent before the command reacts to an interruption. */
     for (size_t i = 0; i < group.count && rc == 0; i++) {
         change.before = group.items[group.count - 1 - i].view;
         awaited[i] = (struct awaited){.name = change.before->services[0]->name};
         if (c->dry_run)
             service_say(client, "%s: would be stopped", awaited[i].name);
-        else if (strcmp(change.before->services[0]->status, "removing") != 0)
+        else if (!leader_stops(c, group) && !is_removing(change.before))
             rc = service_send(client, &change, &version);
     }
     if (rc || c->dry_run) return rc;
@@ -68,9 +104,11 @@ static bool is_needed_by(const struct deployed_service *service, struct deployed
     return false;
 }
 
-/* The masters keep the order of an ordinary stop. With a timeout they signal at once, so the client keeps it. */
+/* Below feature level 6, a stop with a timeout signals at once, so the client keeps the order. */
 int compose_stop(struct compose *c, struct deployed_services services, uint64_t timeout_s) {
+    const char *undone = c->client.undone;
     int rc = 0;
+    if (leader_stops(c, services)) return group_stop(c, services, compose_grace_ms(timeout_s));
     while (services.count && rc == 0) {
         struct deployed_services group = {services.items + services.count, 0};
         while (group.count < services.count && (timeout_s == NO_TIMEOUT || !is_needed_by(group.items - 1, group))) {
@@ -78,7 +116,9 @@ int compose_stop(struct compose *c, struct deployed_services services, uint64_t 
             group.count++;
         }
         services.count -= group.count;
+        c->client.undone = services.count && !undone ? "the remaining services were not stopped" : undone;
         rc = group_stop(c, group, compose_grace_ms(timeout_s));
+        c->client.undone = undone;
     }
     return rc;
 }

@@ -4,6 +4,7 @@
 #define CONCLAVE_CLI_COMPOSE_STOP_H
 
 #include "cli/compose/compose.h"
+#include "cli/service/intent.h"
 
 #define NO_TIMEOUT UINT64_MAX /* each service's stop_grace_period applies */
 
@@ -15,5 +16,6 @@
 int compose_stop(struct compose *c, struct deployed_services services, uint64_t timeout_s);
 /* Converts --timeout to a grace period. NO_TIMEOUT stays as it is. */
 uint64_t compose_grace_ms(uint64_t timeout_s);
+void compose_grace_describe(struct intent *intent, uint64_t timeout_s);
 
 #endif

@@ -13,6 +13,7 @@
 #include "cli/compose/image_policy.h"
 #include "cli/compose/stop.h"
 #include "cli/compose/volumes.h"
+#include "cli/service/stack_client.h"
 #include "cli/service/up.h"
 
 struct compose_up {
@@ -22,6 +23,9 @@ struct compose_up {
     struct foreground foreground;
     struct flag_list scales;                    /* SERVICE=COUNT */
     VolumeList *renewed[COMPOSE_FILE_SERVICES]; /* the anonymous volumes to delete, or NULL */
+    bool stops[COMPOSE_FILE_SERVICES];          /* before the switch */
+    bool is_early[COMPOSE_FILE_SERVICES];       /* it is started and awaited before the switch */
+    struct volume_removal *removals;
     const char *pull;
     bool detach, build, no_build, quiet_build, force_recreate, recreate_deps, renew_volumes;
 };
@@ -34,6 +38,11 @@ static struct compose_up *up_new(struct compose *c) {
     u->up.client = &c->client;
     u->up.project = u->up.deployment.project = &c->project;
     return u;
+}
+
+static void up_free(struct compose_up *u) {
+    up_done(&u->up);
+    free(u);
 }
 
 /* ---- the services ---- */
@@ -152,11 +161,9 @@ static int member_prepare(struct compose_up *u, size_t i) {
     m->was_active = !row->stopped && service_is_active(service.view) && !service_is_backing_off(service.view);
     /* A rolling update of a service that has exited would rerun the old command if the new one fails. */
     bool has_exited = !m->was_active && !row->stopped && !row->job && !up->deployment.atomic;
-    bool stops = recreated && (has_exited || up->no_start || (volumes && volumes->n_volumes));
-    if (stops) rc = compose_stop(c, alone, u->startup.timeout_s);
-    up->changes[i].before = service.view;
+    bool stops = u->stops[i] = recreated && (has_exited || up->no_start || (volumes && volumes->n_volumes));
     m->known_end_ms = service_last_end_ms(service.view);
-    if (!up->keeps_version[i]) return rc;
+    if (!up->keeps_version[i]) return 0;
     if (forced && m->was_active && !stops) m->action = STARTUP_RESTART;
     if (m->action && c->dry_run) service_say(&c->client, "%s: would be recreated", m->name);
     /* A put neither reruns a job that has succeeded, nor makes a stopped service wait for that run. */
@@ -165,7 +172,7 @@ static int member_prepare(struct compose_up *u, size_t i) {
         up->is_skipped[i] = true;
         m->action = STARTUP_START;
     }
-    return rc;
+    return 0;
 }
 
 /* Returns when the logs of this command begin. The client's clock is used only if a copy is already running. */
@@ -184,48 +191,112 @@ static uint64_t start_time_ms(const struct up *up) {
 
 /* The masters judge depends_on by a dependency's earlier run if it is unchanged. So such dependencies are started again
  * before the puts, unless they wait for a put themselves. */
-static int idle_dependencies_start(struct compose_up *u) {
+static void early_dependencies_find(struct compose_up *u) {
     const struct up *up = &u->up;
-    struct awaited awaited[COMPOSE_FILE_SERVICES];
-    bool is_early[COMPOSE_FILE_SERVICES], is_needed = false;
-    size_t count = 0;
+    bool is_needed = false;
     for (size_t i = 0; i < up->count; i++) {
         const struct startup_member *m = &u->startup.members[i];
-        is_early[i] = up->is_skipped[i] || (m->was_active && !up->is_changed[i] && !m->action);
+        u->is_early[i] = up->is_skipped[i] || (m->was_active && !up->is_changed[i] && !m->action);
         for (size_t k = 0; k < i; k++) {
             if (!service_dependency(m->spec, up->services[k]->name)) continue;
-            is_early[i] &= is_early[k];
-            is_needed |= is_early[k] && up->is_skipped[k] && !up->keeps_version[i];
+            u->is_early[i] &= u->is_early[k];
+            is_needed |= u->is_early[k] && up->is_skipped[k] && !up->keeps_version[i];
         }
-        if (is_early[i])
-            awaited[count++] = (struct awaited){m->name, .version = up->changes[i].before->services[0]->version};
     }
-    if (!is_needed || up->no_start || up->orphans.before.count) return 0;
-    return service_wait(up->client, &up->waiting, awaited, count);
+    if (!is_needed || up->no_start || up->orphans.before.count) memset(u->is_early, 0, sizeof u->is_early);
+}
+
+static int members_prepare(void *ctx) {
+    struct compose_up *u = ctx;
+    struct up *up = &u->up;
+    u->startup.count = 0;
+    for (size_t i = 0; i < up->count; i++) {
+        u->startup.members[u->startup.count++] =
+            (struct startup_member){up->services[i]->name, .spec = up->services[i]->spec};
+        u->stops[i] = up->is_skipped[i] = false;
+        u->renewed[i] = NULL;
+        if (up->changes[i].before && member_prepare(u, i)) return up->client->err.code;
+    }
+    early_dependencies_find(u);
+    u->foreground.follow.since_ms = start_time_ms(up);
+    return 0;
+}
+
+/* The time limit of --wait begins here. */
+static int early_dependencies_await(struct compose_up *u) {
+    struct up *up = &u->up;
+    struct awaited awaited[COMPOSE_FILE_SERVICES];
+    size_t count = 0;
+    up->waiting = startup_waiting(&u->startup);
+    for (size_t i = 0; i < up->count; i++)
+        if (u->is_early[i])
+            awaited[count++] =
+                (struct awaited){up->services[i]->name, .version = up->changes[i].before->services[0]->version};
+    return count ? service_wait(up->client, &up->waiting, awaited, count) : 0;
+}
+
+static void members_describe(void *ctx, struct intent *intent) {
+    struct compose_up *u = ctx;
+    u->startup.intent = intent;
+    u->removals = NULL;
+    intent->reports_stops = true;
+    intent->ends_with_client = !u->detach && !u->up.no_start;
+    for (size_t i = 0; i < u->up.count; i++) {
+        IntentService *s = intent->message.services[i];
+        s->has_stop = s->stop = u->stops[i];
+        s->has_early = s->early = u->is_early[i];
+        if (u->up.no_start) u->startup.members[i].action = STARTUP_NONE;
+        compose_volumes_describe(intent, u->renewed[i], &u->removals);
+    }
+    startup_describe(&u->startup, intent);
+}
+
+/* The exits of the copies that the deployment has stopped are not news. */
+static int members_watch(void *ctx, struct intent *intent) {
+    struct compose_up *u = ctx;
+    int rc = intent_await(intent, DEPLOY_PREPARING);
+    if (rc) return rc;
+    const uint64_t stopped_ms = intent->status->report ? intent->status->report->stopped_wall_ms : 0;
+    for (size_t i = 0; i < u->up.count; i++) {
+        if (!u->stops[i]) continue;
+        u->startup.members[i].known_end_ms = stopped_ms;
+        if (u->foreground.follow.since_ms <= stopped_ms) u->foreground.follow.since_ms = stopped_ms + 1;
+    }
+    rc = compose_volumes_report(intent, u->removals, NULL);
+    if (rc == 0) rc = early_dependencies_await(u);
+    if (rc != 1 && !(rc == EXIT_INTERRUPTED && intent->ends_with_client)) return rc;
+    intent_cancel(intent, NULL);
+    if (intent->status && !intent->status->switched) stack_report("the stack keeps its previous definitions");
+    return rc;
+}
+
+static int members_run(void *ctx) {
+    struct compose_up *u = ctx;
+    struct up *up = &u->up;
+    int rc = 0;
+    for (size_t i = 0; rc == 0 && i < up->count; i++) {
+        struct deployed_service service = {.view = (ServiceView *)up->changes[i].before};
+        if (!u->stops[i]) continue;
+        rc = compose_stop(u->compose, (struct deployed_services){&service, 1}, u->startup.timeout_s);
+        up->changes[i].before = service.view;
+        u->startup.members[i].known_end_ms = service_last_end_ms(service.view);
+    }
+    for (size_t i = 0; rc == 0 && i < up->count; i++)
+        rc = compose_volumes_delete(u->compose, u->renewed[i], NULL);
+    u->foreground.follow.since_ms = start_time_ms(up);
+    return rc || up->plan_only ? rc : early_dependencies_await(u);
 }
 
 static int deploy(struct compose_up *u) {
     struct up *up = &u->up;
     up->plan_only = u->compose->dry_run;
     up->ignore_orphans = !up->remove_orphans && compose_variable_is_true("COMPOSE_IGNORE_ORPHANS");
+    up->checks_starts = u->renew_volumes;
+    up->hooks = (struct up_hooks){members_prepare, members_describe, members_watch, members_run, u};
     int rc = up_plan(up);
-    if (rc == 0 && (u->renew_volumes || up->client->ticket)) rc = up_stage(up);
-    if (rc == 0 && (u->renew_volumes || up_needs_checks(up))) rc = up_starts_check(up);
-    if (rc == 0) rc = up_protect(up);
-    for (size_t i = 0; rc == 0 && i < up->count; i++) {
-        u->startup.members[u->startup.count++] =
-            (struct startup_member){up->services[i]->name, .spec = up->services[i]->spec};
-        if (up->changes[i].before) rc = member_prepare(u, i);
-    }
-    for (size_t i = 0; rc == 0 && i < up->count; i++)
-        rc = compose_volumes_delete(u->compose, u->renewed[i], NULL);
-    if (rc) values_withdraw(up->client, &up->values);
-    if (rc || up->plan_only) return rc;
-    u->foreground.follow.since_ms = start_time_ms(up);
-    up->waiting = startup_waiting(&u->startup);
-    rc = idle_dependencies_start(u);
-    if (rc == 0) rc = up_apply(up);
-    if (rc) values_withdraw(up->client, &up->values);
+    if (rc) return rc;
+    rc = up_apply(up);
+    if (up->plan_only || (rc && !up->client->sent)) return rc;
     for (size_t i = 0; i < up->count; i++)
         if (is_scaled(u, up->services[i])) up->awaited[i].count = &up->services[i]->count;
     bool awaits = !up->no_start && (u->detach || up->deployment.atomic || up->orphans.after.count);
@@ -256,7 +327,7 @@ int compose_dependencies_up(struct compose *c, const char *key, const struct ima
     c->client.notes = NULL;
     c->client.deployment = NULL;
     c->client.ticket = 0;
-    free(u);
+    up_free(u);
     return rc;
 }
 
@@ -321,7 +392,7 @@ int compose_up_main(int argc, char **argv) {
     int code;
     u->up.remove_orphans = compose_variable_is_true("COMPOSE_REMOVE_ORPHANS");
     if (compose_begin(&c, table, argc, argv, &code) == 0) code = compose_end(&c, project_up(u));
-    free(u);
+    up_free(u);
     return code;
 }
 
@@ -333,7 +404,7 @@ int compose_create_main(int argc, char **argv) {
     int code;
     u->up.no_start = true;
     if (compose_begin(&c, table, argc, argv, &code) == 0) code = compose_end(&c, project_up(u));
-    free(u);
+    up_free(u);
     return code;
 }
 
@@ -362,6 +433,6 @@ int compose_scale_main(int argc, char **argv) {
     const struct flag table[] = {COMPOSE_SWITCH("no-deps", u->up.no_deps, "do not start dependencies"), {0}};
     int code;
     if (compose_begin(&c, table, argc, argv, &code) == 0) code = compose_end(&c, project_scale(u));
-    free(u);
+    up_free(u);
     return code;
 }

@@ -3,8 +3,6 @@
 
 #include <stdio.h>
 
-#include "cli/volume/remove.h"
-
 #define NAMED_PATH_BYTES 60 /* spec_anonymous_volume truncates longer paths */
 #define DASHES_MAX       16
 
@@ -165,6 +163,28 @@ int compose_volumes_delete(struct compose *c, const VolumeList *list, bool *ret_
         if (c->dry_run) service_say(&c->client, "%s on %s: would be deleted", v->name, v->machine);
         int rc = c->dry_run ? 0 : volume_remove(&c->client, v, ret_trashed);
         if (rc && rc != ERR_NOT_FOUND) return err_wrap(&c->client.err, "cannot delete volume %.80s", v->name);
+    }
+    return 0;
+}
+
+void compose_volumes_describe(struct intent *intent, const VolumeList *list, struct volume_removal **removals) {
+    Conclave__Deployments__Intent *m = &intent->message;
+    for (size_t i = 0; list && i < list->n_volumes; i++) {
+        *removals = intent_list_grow(intent, *removals, m->n_delete_volumes, sizeof **removals);
+        (*removals)[m->n_delete_volumes] = volume_removal_prepare(intent->client, list->volumes[i]);
+        m->delete_volumes = intent_list_grow(intent, m->delete_volumes, m->n_delete_volumes, sizeof *m->delete_volumes);
+        m->delete_volumes[m->n_delete_volumes++] = list->volumes[i]->number;
+    }
+}
+
+int compose_volumes_report(struct intent *intent, const struct volume_removal *removals, bool *ret_trashed) {
+    const Conclave__Deployments__Report *report = intent->status->report;
+    for (size_t i = 0; i < intent->message.n_delete_volumes; i++) {
+        const Conclave__Catalog__VolumeChanged *result = NULL;
+        for (size_t k = 0; report && k < report->n_volumes; k++)
+            if (report->volumes[k]->number == removals[i].volume->number) result = report->volumes[k]->result;
+        int rc = volume_removal_report(intent->client, &removals[i], result, ret_trashed);
+        if (rc) return rc;
     }
     return 0;
 }

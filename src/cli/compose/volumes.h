@@ -5,7 +5,8 @@
 #define CONCLAVE_CLI_COMPOSE_VOLUMES_H
 
 #include "cli/compose/compose.h"
-#include "cli/service/volume_find.h"
+#include "cli/service/intent.h"
+#include "cli/volume/remove.h"
 
 enum volume_scope {
     VOLUMES_ANONYMOUS, /* of the services */
@@ -15,7 +16,11 @@ enum volume_scope {
 
 int compose_volumes_select(struct compose *c, struct deployed_services services, enum volume_scope scope,
                            VolumeList **ret);
-/* The services must be stopped or removed. `list` may be NULL. For `ret_trashed`, see volume_remove. */
+/* Adds the volumes to the intent and to *removals, which begins as NULL. `list` may be NULL. */
+void compose_volumes_describe(struct intent *intent, const VolumeList *list, struct volume_removal **removals);
+/* Call it once the leader has deleted them. For `ret_trashed`, see volume_remove. */
+int compose_volumes_report(struct intent *intent, const struct volume_removal *removals, bool *ret_trashed);
+/* Does both below feature level 6, and in a dry run. The services must be stopped or removed. */
 int compose_volumes_delete(struct compose *c, const VolumeList *list, bool *ret_trashed);
 
 #endif

@@ -102,15 +102,13 @@ int example_deploy(struct example *e) {
     int rc = up_plan(&e->up);
     if (rc == 0 && e->project.file.services[0].spec->n_secrets && (!e->stored || values_differ(&e->up.values)))
         owner_warn_of_tenants(&e->owner);
-    if (rc == 0) {
-        rc = up_apply(&e->up);
-        if (rc) values_withdraw(&e->client, &e->up.values);
-    }
+    if (rc == 0) rc = up_apply(&e->up);
     if (rc == 0) rc = up_await(&e->up);
     return deployment_end(&e->up.deployment, &e->up.waiting, rc);
 }
 
 int example_end(struct example *e, int rc) {
+    up_done(&e->up);
     project_done(&e->project);
     return service_client_end(&e->client, rc);
 }

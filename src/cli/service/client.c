@@ -14,6 +14,8 @@
 #define LEADER_MS 30000 /* without a leader, until a command gives up */
 #define NOTE_MS   2000  /* without a leader, until a command says so */
 
+#define DISTANT_MS 10 /* with a shorter round trip, one connection is cheaper than many */
+
 #define RESCALED_ATTEMPTS 10
 
 int service_client_begin(struct service_client *c, const struct flag *table, int argc, char **argv, int *ret_rest,
@@ -23,6 +25,7 @@ int service_client_begin(struct service_client *c, const struct flag *table, int
 }
 
 int service_client_end(struct service_client *c, int rc) {
+    prefetch_clear(&c->prefetch);
     arena_done(&c->arena);
     text_plain(c->err.text);
     if (rc == ERR_NO_QUORUM && c->answered && !c->sent && !c->shows_only)
@@ -99,6 +102,12 @@ static int ask(struct service_client *c, const struct api_call *call, const stru
     struct api_encoded encoded = api_encode(call, how);
     struct asking a = {.c = c, .request = encoded.request, .begin_ms = clock_mono_ms()};
     struct answer answer;
+    if (prefetch_take(&c->prefetch, c->o.masters[0], &encoded.request, &answer)) {
+        int rc = answer_judge(&answer, c->o.masters[0], &c->err);
+        api_encoded_done(&encoded);
+        if (rc) answer_done(&answer);
+        return rc ? rc : api_finish(call, &answer, arena, &c->err);
+    }
     bool led = c->answered || client_leader_first(&c->o);
     c->answered = led || client_any_answers(&c->o);
     if (c->answered && c->o.masters_by == MASTERS_BY_DEV)
@@ -108,7 +117,10 @@ static int ask(struct service_client *c, const struct api_call *call, const stru
     a.request.timeout_ms = ANSWER_MS;
     a.request.wait = &wait;
     attempt_prepare(&a, led);
+    const uint64_t asked_ms = clock_mono_ms();
     int rc = client_ask(&a.masters, &a.request, &answer, &c->err);
+    const uint64_t took_ms = clock_mono_ms() - asked_ms + 1;
+    if (!c->round_trip_ms || took_ms < c->round_trip_ms) c->round_trip_ms = took_ms;
     api_encoded_done(&encoded);
     if (clock_mono_ms() - a.begin_ms >= NOTE_MS) (void)client_leader_first(&c->o); /* for the next request */
     if (ret_unsure) *ret_unsure |= wait.unsure;
@@ -118,6 +130,17 @@ static int ask(struct service_client *c, const struct api_call *call, const stru
 int service_get_in(struct service_client *c, const struct api_call *call, struct arena *arena) {
     const struct request how = {.headers = {READ_LINEARIZABLE}, .keep_alive = true, .watched = &c->o};
     return ask(c, call, &how, arena, NULL);
+}
+
+void service_call_ahead(struct service_client *c, const struct api_call *call) {
+    struct request how = {.timeout_ms = ANSWER_MS};
+    if (api_method_reads(call->operation->method)) how.headers[0] = READ_LINEARIZABLE;
+    if (c->round_trip_ms > DISTANT_MS && !c->stale) prefetch_add(&c->prefetch, call, &how);
+}
+
+void service_look_ahead(struct service_client *c, const char *name) {
+    if (service_name_check(name, NULL) == 0)
+        service_call_ahead(c, API(get_service, NULL, .name = name, .limit = SERVICE_ROWS_MAX));
 }
 
 int service_get(struct service_client *c, const struct api_call *call) {
@@ -161,6 +184,7 @@ int service_look(struct service_client *c, const char *name, struct arena *arena
     int rc = service_name_check(name, &c->err);
     if (rc == 0) rc = service_get_in(c, API(get_service, &view, .name = name, .limit = SERVICE_ROWS_MAX), arena);
     *ret = view;
+    c->submits |= view && view->runs_deployments;
     if (view && (view->n_services != 1 || !service_version(view, view->services[0]->version)))
         return err_set(&c->err, ERR_PARSE, "the master returned an incomplete response for %s", name);
     return rc == ERR_NOT_FOUND ? 0 : rc;
@@ -258,6 +282,14 @@ static struct api_args change_arguments(const struct service_client *c, const st
         args.rebalance = change->rebalance;
     }
     return args;
+}
+
+void service_send_ahead(struct service_client *c, const struct service_change *change) {
+    CHECK(change->put && change->dry_run);
+    if (c->round_trip_ms <= DISTANT_MS) return;
+    struct api_call *call = API_JSON(put_service, service_json(c, change->put), NULL);
+    call->args = change_arguments(c, change);
+    service_call_ahead(c, call);
 }
 
 /* `up` prints these after its dry run. For an unchanged service it omits the notes that it could not filter. */

@@ -5,6 +5,7 @@
 #define CONCLAVE_CLI_SERVICE_CLIENT_H
 
 #include "cli/client/api.h"
+#include "cli/service/prefetch.h"
 #include "services/body/compose.h"
 
 #define SERVICE_ROWS_MAX 10000 /* services or slots that one command reads */
@@ -34,9 +35,13 @@ struct service_client {
     bool answered;              /* so the cluster exists, and is worth waiting for */
     bool meant_a_stack;         /* service_need has refused a name that only a stack's file has */
     bool sent;                  /* a change was made, or may have been */
-    bool repository_confirmed;  /* another git repository causes only a warning */
-    bool repository_checked;    /* git_origin.h: a command warns and asks only once */
-    struct note_filter *notes;  /* note_filter.h; NULL: every note is printed */
+    bool submits;               /* the masters are known to run deployments themselves (intent.h) */
+    const char *undone;         /* what is not done if the command is interrupted now, or NULL */
+    uint64_t round_trip_ms;     /* 1 more than the shortest request has taken; 0 before the first */
+    struct prefetch prefetch;
+    bool repository_confirmed;         /* another git repository causes only a warning */
+    bool repository_checked;           /* git_origin.h: a command warns and asks only once */
+    struct note_filter *notes;         /* note_filter.h; NULL: every note is printed */
     const struct api_args *deployment; /* arguments of puts and removals (deployment.h), or NULL */
     uint64_t ticket;    /* for uploads, pulls, rollbacks and removals (deployment.h); 0 below feature level 5 */
     struct arena arena; /* for what lives as long as the command */
@@ -78,6 +83,9 @@ int service_post(struct service_client *c, const struct api_call *call, bool *re
 int services_all(struct service_client *c, ServiceView **ret);
 /* Sets *ret to NULL if there is no such service. */
 int service_look(struct service_client *c, const char *name, struct arena *arena, ServiceView **ret);
+/* Announce calls that follow soon, in their order (prefetch.h). Call prefetch_clear after the last one. */
+void service_call_ahead(struct service_client *c, const struct api_call *call);
+void service_look_ahead(struct service_client *c, const char *name);
 /* Reads the rows of the services that a file or a stack has applied in the roles that are meant, into the client's
  * arena. */
 int services_of_source(struct service_client *c, const char *source, ServiceView **ret);
@@ -138,6 +146,8 @@ struct service_change {
 };
 /* Returns the version that is wanted after the change. ERR_EXISTS: it was refused, or somebody else came first. */
 int service_send(struct service_client *c, const struct service_change *change, uint64_t *ret_version);
+/* Announces the dry run of a put, as service_call_ahead does. */
+void service_send_ahead(struct service_client *c, const struct service_change *change);
 /* Sends several CHANGE_PUT in one request, so that all are made or none. They share `source` and `dry_run`. After a dry
  * run, *ret_together is false if these masters take them only one by one. */
 int service_send_all(struct service_client *c, const struct service_change *changes, size_t count,

@@ -43,6 +43,7 @@ static int ticket_take(struct deployment *d) {
     int rc = service_post(c, API(begin_deployment, &ticket), NULL);
     if (rc == 0) d->ticket = ticket->ticket;
     if (rc == 0 && ticket->staging) c->ticket = d->ticket;
+    if (rc == 0) c->submits = ticket->runs_deployments;
     if (rc == 0 || (rc != ERR_NOT_FOUND && !revisions_unsupported(c))) return rc;
     if (d->atomic) return err_set(&c->err, ERR_EXISTS, "--atomic requires feature level 4; see conclave upgrade check");
     if (d->message) stack_report("note: --message is ignored below feature level 4; see conclave upgrade check");
@@ -55,6 +56,7 @@ int order_begin(struct service_client *c) {
     if (c->ticket || c->deployment) return 0;
     int rc = service_post(c, API(begin_deployment, &ticket), NULL);
     if (rc == 0 && ticket->staging) c->ticket = ticket->ticket;
+    if (rc == 0) c->submits = ticket->runs_deployments;
     return rc == ERR_NO_QUORUM ? rc : 0;
 }
 

@@ -12,16 +12,68 @@
 #include "cli/service/project.h"
 #include "cli/service/sequence.h"
 #include "cli/service/stack_client.h"
+#include "cli/service/stray_copies.h"
 #include "cli/service/volume_notes.h"
+#include "cli/term/interrupt.h"
 
 enum removal_notes { NOTES_NONE, NOTES_VOLUMES, NOTES_ALL };
 
+static void kept_volumes_report(struct service_client *c, const ServiceView *const *before, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        if (before[i] && (service_wanted(before[i]).spec->n_volumes || before[i]->services[0]->n_volumes))
+            volumes_report_kept(c, before[i]->services[0]);
+}
+
+int removals_await(struct service_client *c, const struct waiting *how, const char *const *names,
+                   const ServiceView *const *before, size_t count) {
+    struct awaited *awaited = arena_alloc(&c->arena, count * sizeof *awaited);
+    CHECK(awaited);
+    for (size_t i = 0; i < count; i++)
+        awaited[i] = (struct awaited){.name = names[i]};
+    int rc = count ? service_wait(c, how, awaited, count) : 0;
+    if (rc == 0 && before) kept_volumes_report(c, before, count);
+    return rc;
+}
+
+/* `before` has the dependents first. */
+static int removals_submit(struct intent *intent, ServiceView **before, size_t count) {
+    intent->unchanged = "nothing was removed";
+    for (size_t i = count; i-- > 0;) {
+        if (!before[i]) continue;
+        IntentService *s = intent_add(intent, before[i]->services[0]->name, before[i]);
+        s->has_remove = s->remove = true;
+        s->has_stop = s->stop = intent->message.has_grace_ms;
+    }
+    if (!intent->message.n_services && !intent->message.n_delete_volumes) return 0;
+    int rc = intent_submit(intent);
+    if (rc == 0) rc = intent_await(intent, DEPLOY_CLEANING);
+    for (size_t i = 0; rc == 0 && i < count; i++)
+        if (before[i]) stray_copies_note(&intent->client->o, before[i]);
+    return rc;
+}
+
+/* The same below feature level 6, and for a single service. */
+static int removals_send(struct service_client *c, ServiceView **before, size_t count) {
+    uint64_t version;
+    for (size_t i = 0; i < count && count > 1; i++)
+        if (before[i] &&
+            service_send(c, &(struct service_change){CHANGE_REMOVE, .before = before[i], .dry_run = true}, &version))
+            return err_wrap(&c->err, "nothing was removed");
+    interrupt_catch(); /* All requests are sent before the command reacts to an interruption. */
+    for (size_t i = 0; i < count; i++)
+        if (before[i] && strcmp(before[i]->services[0]->status, "removing") != 0 &&
+            service_send(c, &(struct service_change){CHANGE_REMOVE, .before = before[i]}, &version))
+            return c->err.code;
+    return 0;
+}
+
+/* `intent` may be NULL. */
 static int removal_run(struct service_client *c, const struct waiting *how, const char *source,
-                       const char *const *given, size_t count, enum removal_notes notes) {
+                       const char *const *given, size_t count, enum removal_notes notes, struct intent *intent) {
     const char **names = arena_alloc(&c->arena, count * sizeof *names);
     ServiceView **before = arena_alloc(&c->arena, count * sizeof(ServiceView *));
     struct awaited *awaited = arena_alloc(&c->arena, count * sizeof *awaited);
-    uint64_t version;
+    struct intent own = {0};
     int rc = count ? order_begin(c) : 0;
     CHECK(names && before && awaited);
     for (size_t i = 0; i < count && rc == 0; i++) {
@@ -33,28 +85,29 @@ static int removal_run(struct service_client *c, const struct waiting *how, cons
                          names[i], before[i]->services[0]->role);
         if (rc == 0) rc = service_source_check(c, before[i], source, "specify the services by name");
     }
-    if (rc == 0) services_sequence(names, before, count, true);
-    for (size_t i = 0; i < count && rc == 0; i++)
+    if (rc) return count > 1 ? err_wrap(&c->err, "nothing was removed") : rc;
+    services_sequence(names, before, count, true);
+    for (size_t i = 0; i < count; i++)
         awaited[i] = (struct awaited){.name = names[i], .absent = !before[i]};
-    for (size_t i = 0; i < count && count > 1 && rc == 0; i++)
-        if (before[i])
-            rc = service_send(c, &(struct service_change){CHANGE_REMOVE, .before = before[i], .dry_run = true},
-                              &version);
-    if (rc && count > 1) rc = err_wrap(&c->err, "nothing was removed");
+    if (!intent && count > 1 && c->submits && !c->deployment) {
+        intent_init(&own, c, source ? source : c->stack);
+        intent = &own;
+    }
+    rc = intent ? removals_submit(intent, before, count) : removals_send(c, before, count);
+    intent_done(&own);
     if (rc == 0 && notes == NOTES_ALL) down_notes_print(c, before, count);
-    for (size_t i = 0; i < count && rc == 0; i++)
-        if (before[i] && strcmp(before[i]->services[0]->status, "removing") != 0)
-            rc = service_send(c, &(struct service_change){CHANGE_REMOVE, .before = before[i]}, &version);
     if (rc == 0) rc = service_wait(c, how, awaited, count);
-    for (size_t i = 0; i < count && rc == 0 && notes != NOTES_NONE; i++)
-        if (before[i] && (service_wanted(before[i]).spec->n_volumes || before[i]->services[0]->n_volumes))
-            volumes_report_kept(c, before[i]->services[0]);
+    if (rc == 0 && notes != NOTES_NONE) kept_volumes_report(c, (const ServiceView *const *)before, count);
     return rc;
 }
 
 int services_remove(struct service_client *c, const struct waiting *how, const char *source, const char *const *given,
                     size_t count, bool tells_volumes) {
-    return removal_run(c, how, source, given, count, tells_volumes ? NOTES_VOLUMES : NOTES_NONE);
+    return removal_run(c, how, source, given, count, tells_volumes ? NOTES_VOLUMES : NOTES_NONE, NULL);
+}
+
+int services_remove_with(struct intent *intent, const char *const *names, size_t count) {
+    return removal_run(intent->client, &(struct waiting){0}, NULL, names, count, NOTES_NONE, intent);
 }
 
 /* A cluster without revisions has nothing to forget. */
@@ -94,7 +147,7 @@ static int down(struct project *p, const struct waiting *how, bool purge, char *
         service_say(c, "the stack %s has no services%s%s, so there is nothing to remove", p->source,
                     role ? " in the role " : "", role ? role : "");
     if (rc) return count > 1 ? err_wrap(&c->err, "nothing was removed") : rc;
-    rc = removal_run(c, how, p->source, names, count, NOTES_ALL);
+    rc = removal_run(c, how, p->source, names, count, NOTES_ALL, NULL);
     if (rc >= 0 && purge && !p->is_stack) project_read_stack_name(p); /* its stack may have been removed earlier */
     const char *stack = p->is_stack ? p->source : c->sent ? NULL : p->stack.name;
     if (rc >= 0 && purge && stack && repository_check_project(p, stack)) return c->err.code;

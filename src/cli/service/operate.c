@@ -5,12 +5,15 @@
 #include "base/number.h"
 #include "cli/service/commands.h"
 #include "cli/service/deployment.h"
+#include "cli/service/intent.h"
 #include "cli/service/names.h"
 #include "cli/service/namesakes.h"
 #include "cli/service/restarts.h"
 #include "cli/service/secret_client.h"
 #include "cli/service/sequence.h"
+#include "cli/service/stray_copies.h"
 #include "cli/service/wait.h"
+#include "cli/term/interrupt.h"
 
 /* Reads "web 5", or "web=5" as Swarm has it. The first operand is the name afterwards. */
 static int count_read(char **operands, int count, uint64_t *ret, struct err *err) {
@@ -90,7 +93,7 @@ static int services_check(struct service_client *c, const struct service_change 
         struct service_change trial = *change;
         trial.before = view;
         trial.dry_run = trial.checked = true;
-        if (names->count > 1 && service_send(c, &trial, &version)) return c->err.code;
+        if (names->count > 1 && !c->submits && service_send(c, &trial, &version)) return c->err.code;
         names->items[kept] = name;
         views[kept++] = view;
     }
@@ -124,6 +127,25 @@ static int rollback_send(struct service_client *c, struct service_change change,
         if (!order_permits_retry(c, (*before)->services[0]->name, *before, &now)) return rc;
         *before = now;
     }
+}
+
+/* Stops or restarts several services. `before` has them in the order of the change. */
+static int changes_submit(struct intent *intent, const struct service_change *change, ServiceView **before,
+                          size_t count) {
+    bool stops = change->kind == CHANGE_STOP;
+    for (size_t i = 0; i < count; i++) {
+        const ServiceView *view = before[stops ? count - 1 - i : i];
+        IntentService *s = intent_add(intent, view->services[0]->name, view);
+        s->has_stop = s->stop = stops;
+        s->action = stops ? NULL : (char *)"restart";
+        s->has_pull = s->pull = !stops && !change->keep_build;
+        s->has_rebalance = s->rebalance = change->rebalance;
+    }
+    int rc = intent_submit(intent);
+    if (rc == 0) rc = intent_await(intent, DEPLOY_DONE);
+    for (size_t i = 0; rc == 0 && stops && i < count; i++)
+        stray_copies_note(&intent->client->o, before[i]);
+    return rc;
 }
 
 static void own_flags_add(struct service_client *c, struct service_change *change, struct rollback_secrets *secrets,
@@ -163,14 +185,23 @@ static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **a
     if (rc && names.count > 1) rc = err_wrap(&c.err, "nothing was changed");
     if (rc == 0) services_sequence(names.items, before, names.count, kind == CHANGE_STOP);
     if (rc == 0 && if_unbalanced) balanced_drop(&c, &names, before);
+    struct intent intent;
+    intent_init(&intent, &c, names.source ? names.source : c.stack);
+    const bool submits = c.submits && names.count > 1;
+    if (rc == 0 && submits) rc = changes_submit(&intent, &change, before, names.count);
+    if (names.count > 1) interrupt_catch(); /* All requests are sent before the command reacts to an interruption. */
     for (size_t i = 0; i < names.count && rc == 0; i++) {
         awaited[i] = (struct awaited){.name = names.items[i], .count = kind == CHANGE_SCALE ? &count : NULL};
         change.before = before[i];
         if (kind == CHANGE_RESTART && !change.keep_build &&
             service_can_pull(before[i], service_wanted(before[i]).spec->image))
             awaited[i].old_digest = before[i]->services[0]->digest;
-        rc = kind == CHANGE_ROLLBACK ? rollback_send(&c, change, secrets, &before[i], &awaited[i].version)
-                                     : service_send(&c, &change, &awaited[i].version);
+        if (submits)
+            awaited[i].version = intent_version(&intent, names.items[i], before[i]->services[0]->version);
+        else if (kind == CHANGE_ROLLBACK)
+            rc = rollback_send(&c, change, secrets, &before[i], &awaited[i].version);
+        else
+            rc = service_send(&c, &change, &awaited[i].version);
         if (rc && i)
             rc = err_wrap(&c.err, "failed on %s after processing %zu of %zu services", names.items[i], i, names.count);
         if (rc == 0 && kind == CHANGE_ROLLBACK) rollback_tell(&c, before[i], awaited[i].version);
@@ -183,6 +214,7 @@ static int operate(enum change_kind kind, bool if_unbalanced, int argc, char **a
         awaited[i].count_only = kind == CHANGE_SCALE && !strcmp(before[i]->services[0]->phase, "paused");
         if (kind == CHANGE_STOP || (kind == CHANGE_ROLLBACK && before[i]->services[0]->stopped)) awaited[i].version = 0;
     }
+    intent_done(&intent);
     return service_client_end(&c, rc ? rc : service_wait(&c, &waiting, awaited, names.count));
 }
 

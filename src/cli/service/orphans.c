@@ -77,6 +77,7 @@ static bool orphan_sort(const ServiceView *view, const struct service_change *ch
     if (replaced && obstacle)
         fprintf(stderr, "conclave: note: %s stops before its replacement starts, because %s\n", row->name, obstacle);
     struct orphan_names *list = serves && !obstacle ? &ret->after : &ret->before;
+    list->views[list->count] = view;
     list->items[list->count++] = row->name;
     return replaced && !obstacle;
 }
@@ -103,11 +104,13 @@ int orphans_plan(const struct project *p, const struct service_change *changes, 
         if (rc == 0 && view) hands_over |= orphan_sort(view, changes, count, ret);
     }
     for (size_t i = 0; i < ret->after.count; i++) {
-        if (hands_over)
+        if (hands_over) {
             fprintf(stderr, "conclave: note: %s keeps running until the new services are healthy\n",
                     ret->after.items[i]);
-        else
+        } else {
+            ret->before.views[ret->before.count] = ret->after.views[i];
             ret->before.items[ret->before.count++] = ret->after.items[i];
+        }
     }
     if (!hands_over) ret->after.count = 0;
     return rc;

@@ -10,6 +10,7 @@
 
 struct orphan_names {
     const char *items[COMPOSE_FILE_SERVICES];
+    const ServiceView *views[COMPOSE_FILE_SERVICES];
     size_t count;
 };
 

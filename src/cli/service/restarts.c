@@ -75,13 +75,20 @@ int restarts_run_ensure(struct service_client *c, const ServiceView *before) {
     return service_send(c, &(struct service_change){CHANGE_RUN, .before = now}, &version);
 }
 
+/* A put repeats no run of a version that has once succeeded. */
+static bool has_ended_badly(const ServiceView *view) {
+    const Conclave__Catalog__Run *run = view ? view->services[0]->last_run : NULL;
+    return run && (!strcmp(run->result, "failed") || !strcmp(run->result, "lost") || !strcmp(run->result, "cancelled"));
+}
+
+bool restarts_may_be_due(const struct service_change *put) {
+    const struct ended_copies ended = restarts_count_ended(put->before);
+    return has_ended_badly(put->before) || ended.finished || ended.unsuccessful;
+}
+
 int restarts_ensure(struct service_client *c, const struct service_change *put, uint64_t *version) {
     ServiceView *now = NULL;
-    const Conclave__Catalog__Run *run = put->before ? put->before->services[0]->last_run : NULL;
-    /* A put repeats no run of a version that has once succeeded. */
-    bool ended_badly =
-        run && (!strcmp(run->result, "failed") || !strcmp(run->result, "lost") || !strcmp(run->result, "cancelled"));
-    if (ended_badly && restarts_run_ensure(c, put->before)) return c->err.code;
+    if (has_ended_badly(put->before) && restarts_run_ensure(c, put->before)) return c->err.code;
     const struct ended_copies ended = restarts_count_ended(put->before);
     bool off = spec_is_off(put->put->spec), due = ended.finished || ended.unsuccessful;
     int rc = off || due ? service_look(c, put->put->name, &c->arena, &now) : 0;

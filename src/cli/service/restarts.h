@@ -20,5 +20,7 @@ int restarts_ensure(struct service_client *c, const struct service_change *put, 
 /* Call it after a change of `before`. It starts a run of an awaited job that is left with a failure, unless the change
  * has started one. */
 int restarts_run_ensure(struct service_client *c, const ServiceView *before);
+/* Whether restarts_ensure may have something to do. From feature level 6 on, the leader does that. */
+bool restarts_may_be_due(const struct service_change *put);
 
 #endif

@@ -179,6 +179,10 @@ int stack_print(struct service_client *c, const char *name) {
         list_print(OUTPUT_TABLE, volume_columns, list->volumes, list->n_volumes, NULL);
     }
     urls_print(c, view);
+    if (view->services[0]->stack_phase) {
+        (void)putchar('\n');
+        service_say(c, "a deployment is in progress; phase: %s", view->services[0]->stack_phase);
+    }
     for (size_t i = 0, said = 0; i < kept; i++) {
         if (!*view->services[i]->reason) continue;
         if (said++ == 0) (void)putchar('\n');

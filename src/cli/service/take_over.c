@@ -84,7 +84,7 @@ static int writers_find(struct project *p, const char *name, struct writers *ret
 }
 
 static int volume_prepare(struct project *p, const ServiceView *running, struct stack_volume *volume, bool permitted,
-                          bool renames) {
+                          bool renames, bool reports) {
     struct writers old = {0}, own = {0};
     if (!strcmp(volume->key, volume->name) || !volume_name_valid(volume->key) || is_mounted(running, volume->name))
         return 0;
@@ -93,7 +93,7 @@ static int volume_prepare(struct project *p, const ServiceView *running, struct 
     bool taken = old.plain && (old.stack || is_mounted(running, volume->key));
     if (rc || own.stack || !old.plain || (!taken && old.other)) return rc;
     if (!taken && !permitted) return refuse(p, "volume", volume->key);
-    if (!taken && !p->client->sent)
+    if (!taken && reports)
         fprintf(stderr, "conclave: note: the name and contents of volume %.60s are preserved\n", volume->key);
     if (renames) volume_rename(p, volume);
     return 0;
@@ -196,8 +196,20 @@ static int all_paths_check(struct project *p, const struct take_over *plain) {
                    "above and try again");
 }
 
+static int volumes_prepare(struct project *p, bool permitted, bool renames, bool reports) {
+    ServiceView *running = NULL;
+    int rc = services_of_source(p->client, p->source, &running);
+    for (struct stack_volume *volume = p->stack.volumes; rc == 0 && volume; volume = volume->next)
+        rc = volume_prepare(p, running, volume, permitted, renames, reports);
+    return rc;
+}
+
+int take_over_volumes(struct project *p) {
+    return volumes_prepare(p, true, true, false);
+}
+
 int take_over_prepare(struct project *p, bool permitted, struct take_over *ret) {
-    ServiceView *plain = NULL, *running = NULL;
+    ServiceView *plain = NULL;
     bool known = p->plain_source && strlen(p->plain_source) <= SERVICE_SOURCE_MAX;
     int rc = known ? services_of_source(p->client, p->plain_source, &plain) : 0;
     ret->count = 0;
@@ -208,8 +220,5 @@ int take_over_prepare(struct project *p, bool permitted, struct take_over *ret) 
         ret->services[ret->count++] = s->name;
     }
     if (rc == 0) rc = all_paths_check(p, ret);
-    if (rc == 0 && known) rc = services_of_source(p->client, p->source, &running);
-    for (struct stack_volume *volume = p->stack.volumes; rc == 0 && known && volume; volume = volume->next)
-        rc = volume_prepare(p, running, volume, permitted, ret->count == 0);
-    return rc;
+    return rc || !known ? rc : volumes_prepare(p, permitted, ret->count == 0, true);
 }

@@ -12,7 +12,8 @@ struct take_over {
 
 /* Finds what the plain file has left. ERR_EXISTS: there is something, and `permitted` is false; or a service could
  * start on another machine than the one that has its host paths. While plain services exist they write the volumes, so
- * the stack's services get those only when this is called again after their end. */
+ * the plan cannot be checked with those, and take_over_volumes gives them to the stack's services afterward. */
 int take_over_prepare(struct project *p, bool permitted, struct take_over *ret);
+int take_over_volumes(struct project *p);
 
 #endif

@@ -1,17 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The phases of deploying a Compose file, shared by `conclave up` and `conclave compose up`. The caller reads the
- * project, runs the phases in order, and passes the result to deployment_end. */
+ * Deploys a Compose file, for `up`, `compose up` and `proxy up`. The caller reads the project, calls up_plan, up_apply
+ * and up_await, and passes the result to deployment_end. */
 #ifndef CONCLAVE_CLI_SERVICE_UP_H
 #define CONCLAVE_CLI_SERVICE_UP_H
 
 #include "cli/image/builder.h"
 #include "cli/service/deployment.h"
 #include "cli/service/image_builds.h"
+#include "cli/service/intent.h"
 #include "cli/service/note_filter.h"
 #include "cli/service/orphans.h"
 #include "cli/service/points/protection.h"
 #include "cli/service/stack_values.h"
 #include "cli/service/take_over.h"
+
+/* What a command adds to the plan. Each may be NULL. */
+struct up_hooks {
+    int (*prepare)(void *ctx);                          /* decides it after each plan, and changes nothing */
+    void (*describe)(void *ctx, struct intent *intent); /* adds it to the intent */
+    int (*watch)(void *ctx, struct intent *intent);     /* reports it, until the switch */
+    int (*run)(void *ctx);                              /* does it instead, below feature level 6 and in a dry run */
+    void *ctx;
+};
 
 struct up {
     struct service_client *client;
@@ -21,8 +31,10 @@ struct up {
     struct image_builds images;
     struct stack_texts names; /* of the services on the command line */
     bool take_route, plan_only, remove_orphans, ignore_orphans, no_deps, no_start, no_snapshot;
-    bool no_recreate; /* an existing service keeps its specification */
-    bool is_builtin;  /* the files are not the user's: their notes are omitted, and x-backup settings stay */
+    struct up_hooks hooks;
+    bool checks_starts; /* even if nothing is removed or saved first */
+    bool no_recreate;   /* an existing service keeps its specification */
+    bool is_builtin;    /* the files are not the user's: their notes are omitted, and x-backup settings stay */
 
     /* Set by up_plan, with dependencies first. */
     size_t count;
@@ -30,9 +42,10 @@ struct up {
     struct service_change changes[COMPOSE_FILE_SERVICES];
     bool is_changed[COMPOSE_FILE_SERVICES];
     bool keeps_version[COMPOSE_FILE_SERVICES];
-    bool is_skipped[COMPOSE_FILE_SERVICES]; /* the caller sets this to make up_apply leave an existing service alone */
+    bool is_skipped[COMPOSE_FILE_SERVICES]; /* `prepare` sets this to leave an existing service as it is */
 
     struct awaited awaited[COMPOSE_FILE_SERVICES]; /* set by up_apply */
+    struct intent intent;                          /* likewise; its client is NULL below feature level 6 */
 
     /* private */
     struct take_over plain;
@@ -65,18 +78,10 @@ struct up {
 
 /* Builds the images, has the masters check every service, and prints the plan. It changes no service. */
 int up_plan(struct up *u);
-/* Uploads secrets and configs, and has the masters check the deployment with them. Call it before any step that
- * cannot be undone. */
-int up_stage(struct up *u);
-/* Fails if a changed service is certain not to start. Call it before stopping or removing a service. */
-int up_starts_check(struct up *u);
-/* Whether the plan removes a service or takes a snapshot before its puts, and so needs the previous two phases. */
-bool up_needs_checks(const struct up *u);
-/* Takes the snapshot before a risky deployment, and stores the x-backup settings. Call it before any other change. */
-int up_protect(struct up *u);
-/* Makes the planned changes. If this or up_stage fails, the caller must call values_withdraw. */
+/* Makes the planned changes, and returns once the new definitions are in effect. */
 int up_apply(struct up *u);
 /* Waits for them as `waiting` says, and removes the orphans that the new services replace. */
 int up_await(struct up *u);
+void up_done(struct up *u);
 
 #endif

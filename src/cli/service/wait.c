@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/crc32c.h"
+#include "base/err_cause.h"
 #include "base/reason_codes.h"
 #include "base/released_text.h"
 #include "cli/service/note_filter.h"
@@ -689,12 +690,15 @@ static void port_wait_discount(struct service_watch *all) {
 
 bool service_watch_poll(struct service_watch *all) {
     port_wait_discount(all);
+    for (const struct watch *w = all->watches; all->open > 1 && w < all->watches + all->count; w++)
+        if (w->outcome == GOES_ON) service_look_ahead(w->c, w->awaited.name);
     for (struct watch *w = all->watches; w < all->watches + all->count && all->rc == 0; w++) {
         if (w->outcome != GOES_ON) continue;
         all->rc = watch_look(w, all->count == 1 && !w->c->says_on_stderr);
         all->open -= w->outcome != GOES_ON;
         all->failed += w->outcome == FAILED;
     }
+    if (all->count) prefetch_clear(&all->watches->c->prefetch);
     return all->rc || !all->open;
 }
 
@@ -704,6 +708,18 @@ int service_watch_end(struct service_watch *all) {
     return rc;
 }
 
+/* A rejected step is reported by its own error, which says what has changed. */
+static void early_end_report(const struct service_client *c, const struct waiting *how, int rc) {
+    const char *undone = c->undone ? c->undone : how->hooks.undone ? how->hooks.undone(how->hooks.ctx) : NULL;
+    if (rc < 0 && (rc != ERR_NO_QUORUM || c->err.cause == ERR_CAUSE_DISK_FULL || !c->sent)) return;
+    if (undone)
+        fprintf(stderr, "conclave: the steps so far continue in the background, but %s; run the command again\n",
+                undone);
+    else
+        fputs("conclave: the change was accepted and continues in the background; check progress with conclave ps\n",
+              stderr);
+}
+
 int service_wait(struct service_client *c, const struct waiting *how, const struct awaited *services, size_t count) {
     struct service_watch *all = service_watch_begin(c, how, services, count);
     interrupt_catch();
@@ -711,8 +727,6 @@ int service_wait(struct service_client *c, const struct waiting *how, const stru
         interrupt_sleep_ms(LOOK_MS);
     bool open = all->open > 0;
     int rc = service_watch_end(all);
-    if (open)
-        fprintf(stderr,
-                "conclave: the change was accepted and continues in the background; check progress with conclave ps\n");
+    if (open) early_end_report(c, how, rc);
     return open && interrupted() ? EXIT_INTERRUPTED : rc;
 }

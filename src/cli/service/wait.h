@@ -19,6 +19,8 @@ struct wait_hooks {
     void *ctx;
     /* Reports time that was spent waiting for a dependency's port, and counts toward no limit. May be NULL. */
     void (*paused)(void *ctx, uint64_t ms);
+    /* Returns what `judge` would still have to do itself, or NULL. May be NULL. */
+    const char *(*undone)(void *ctx);
 };
 
 struct waiting {

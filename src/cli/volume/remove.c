@@ -64,13 +64,17 @@ int volume_removal_await(struct service_client *c, const VolumeRow *v) {
     }
 }
 
-/* Returns as volume_removal_await does. *ret is NULL if the response was lost. */
-static int removal_run(struct service_client *c, const VolumeRow *v, bool purge, VolumeChanged **ret) {
+/* *ret is NULL if the response was lost. */
+static int removal_send(struct service_client *c, const VolumeRow *v, bool purge, VolumeChanged **ret) {
     bool unsure = false;
     int rc = volume_send(c, v, API_delete_volume, &(struct volume_body){.purge = purge}, ret, &unsure);
-    if (rc && !(rc == ERR_NOT_FOUND && unsure)) return rc; /* Otherwise the first attempt has removed it. */
-    if (rc == 0 && c->o.output != OUTPUT_TABLE) print_row(&(*ret)->base);
-    rc = volume_removal_await(c, v);
+    return rc == ERR_NOT_FOUND && unsure ? 0 : rc; /* The first attempt has removed it. */
+}
+
+/* Returns as volume_removal_await does. `changed` may be NULL. */
+static int removal_follow(struct service_client *c, const VolumeRow *v, const VolumeChanged *changed) {
+    if (changed && c->o.output != OUTPUT_TABLE) print_row(&changed->base);
+    int rc = volume_removal_await(c, v);
     const char *result = "deleted";
     if (rc)
         result = "its agent deletes it as soon as it can; conclave volume ls shows it until then";
@@ -80,6 +84,11 @@ static int removal_run(struct service_client *c, const VolumeRow *v, bool purge,
         result = "forgotten; the directory stays on that machine, which was given up";
     if (rc >= 0) service_say(c, "%s on %s: %s", v->name, v->machine, result);
     return rc;
+}
+
+static int removal_run(struct service_client *c, const VolumeRow *v, bool purge, VolumeChanged **ret) {
+    int rc = removal_send(c, v, purge, ret);
+    return rc ? rc : removal_follow(c, v, *ret);
 }
 
 /* Returns the ID of the newest trashed volume with this name on its machines, "" if there is none, or NULL. */
@@ -118,23 +127,34 @@ static bool trash_report(struct service_client *c, const VolumeRow *v, uint64_t 
     return true;
 }
 
-int volume_remove(struct service_client *c, const VolumeRow *v, bool *ret_trashed) {
+struct volume_removal volume_removal_prepare(struct service_client *c, const VolumeRow *v) {
     const char *earlier = *v->name == '/' ? "" : trash_newest(c, v);
-    VolumeChanged *changed = NULL;
-    bool was_full = disk_is_full(c, v);
-    int rc = removal_run(c, v, false, &changed);
+    return (struct volume_removal){v, earlier, disk_is_full(c, v)};
+}
+
+int volume_removal_report(struct service_client *c, const struct volume_removal *removal, const VolumeChanged *changed,
+                          bool *ret_trashed) {
+    const VolumeRow *v = removal->volume;
+    int rc = removal_follow(c, v, changed);
     if (rc < 0) return rc;
     if (!changed || *v->name == '/' || (rc == 0 && !v->reachable)) return 0;
     if (!changed->trash_ms)
         stack_report("note: %s does not go to the trash, because %s", v->name,
                      changed->no_trash ? changed->no_trash : "the masters run an older release");
-    else if (was_full)
+    else if (removal->was_full)
         stack_report("note: %s is unlikely to remain in the trash, because the disk of %s was full; see conclave "
                      "volume history",
                      v->name, v->machine);
-    else if (trash_report(c, v, changed->trash_ms, earlier, rc == 0) && ret_trashed)
+    else if (trash_report(c, v, changed->trash_ms, removal->earlier, rc == 0) && ret_trashed)
         *ret_trashed = true;
     return 0;
+}
+
+int volume_remove(struct service_client *c, const VolumeRow *v, bool *ret_trashed) {
+    const struct volume_removal removal = volume_removal_prepare(c, v);
+    VolumeChanged *changed = NULL;
+    int rc = removal_send(c, v, false, &changed);
+    return rc ? rc : volume_removal_report(c, &removal, changed, ret_trashed);
 }
 
 /* A name alone must not delete the data when its owner means the old directory of a move. */

@@ -10,6 +10,18 @@ bool volume_full_disk_warn(struct service_client *c, const VolumeRow *v);
 /* Waits for the removal, and prints the result and how to undo it. Sets *ret_trashed, which may be NULL, if the data
  * goes to the trash. ERR_EXISTS: the volume is in use. */
 int volume_remove(struct service_client *c, const VolumeRow *v, bool *ret_trashed);
+
+/* The parts of volume_remove before and after its request, for a removal that the leader carries out. */
+struct volume_removal {
+    const VolumeRow *volume;
+    const char *earlier; /* private */
+    bool was_full;
+};
+struct volume_removal volume_removal_prepare(struct service_client *c, const VolumeRow *v);
+/* `changed` is NULL if the response was lost. */
+int volume_removal_report(struct service_client *c, const struct volume_removal *removal,
+                          const Conclave__Catalog__VolumeChanged *changed, bool *ret_trashed);
+
 /* Returns 0 once a removed volume is no longer listed, 1 if its agent is unreachable or too slow, or an error. */
 int volume_removal_await(struct service_client *c, const VolumeRow *v);
 

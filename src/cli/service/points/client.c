@@ -97,6 +97,15 @@ static void progress_report(const VolumeJob *job, char *last, size_t size) {
     (void)snprintf(last, size, "%s", line);
 }
 
+void volume_job_progress_print(struct service_client *c, const char *id, char *last, size_t size) {
+    const VolumeJob *job = NULL;
+    struct arena arena;
+    arena_init(&arena, CLIENT_ANSWER_MAX);
+    if (service_get_in(c, API(get_volume_job, &job, .job = id), &arena) == 0 && is_running(job))
+        progress_report(job, last, size);
+    arena_done(&arena);
+}
+
 static int job_follow(struct service_client *c, const char *id, uint64_t wait_ms) {
     uint64_t begun_ms = clock_mono_ms(), reported_ms = begun_ms;
     char last[512] = "";
@@ -206,6 +215,11 @@ static void snapshot_report(const struct service_client *c, const VolumeJob *job
         spans_machines |= strcmp(job->volumes[0]->machine, v->machine) != 0;
     }
     if (spans_machines) stack_report("note: volumes on different machines are not captured at the same instant");
+}
+
+void snapshot_result_print(struct service_client *c, const char *id) {
+    const VolumeJob *job = NULL;
+    if (service_get(c, API(get_volume_job, &job, .job = id)) == 0) snapshot_report(c, job);
 }
 
 int snapshot_take(struct service_client *c, const struct snapshot_request *request, VolumeJob **ret) {

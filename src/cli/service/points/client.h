@@ -43,6 +43,9 @@ int snapshot_take(struct service_client *c, const struct snapshot_request *reque
 /* Reports a job's progress until it ends or `wait_ms` have passed (0: no limit). Returns 0 only if it has succeeded,
  * and otherwise an error or EXIT_INTERRUPTED. *ret is its last state, or NULL if that is unknown. */
 int volume_job_await(struct service_client *c, const char *id, uint64_t wait_ms, VolumeJob **ret);
+/* For a job that a deployment has started. The first prints its progress unless it equals `last`, and updates that. */
+void volume_job_progress_print(struct service_client *c, const char *id, char *last, size_t size);
+void snapshot_result_print(struct service_client *c, const char *id);
 /* Prints a line for each volume of a finished restore. */
 void restored_volumes_print(const struct service_client *c, const VolumeJob *job);
 /* Waits for the services that a finished restore has restarted. Returns as service_wait does. */

@@ -123,17 +123,6 @@ int protection_settings_store(struct project *p, const struct protection_plan *p
 
 /* ---- the snapshot ---- */
 
-/* A migration is a job that runs with its deployment, or a service that is never restarted. */
-static bool is_migration(const struct compose_service *service) {
-    const Conclave__Services__Spec *spec = service->spec;
-    struct policy policy;
-    if (spec->schedule) return spec_is_awaited(spec) && !spec_is_off(spec);
-    if ((service->has_count && !service->count) || spec_read(spec, &policy, NULL)) return false;
-    bool runs_once = policy.restart.condition == RESTART_NONE;
-    policy_done(&policy);
-    return runs_once;
-}
-
 /* An unchanged migration may run again. That counts only in a deployment that changes something else, so that
  * repeating `up` does not push the snapshot from before the first run out of the retention. */
 static bool runs_migration(const struct project *p, struct planned_services services) {
@@ -143,7 +132,8 @@ static bool runs_migration(const struct project *p, struct planned_services serv
         const ServiceRow *kept = services.keeps_version[i] ? change->before->services[0] : NULL;
         bool is_done = kept && kept->job && !p->as_compose && !strcmp(kept->status, "finished");
         changes |= !kept;
-        if (!kept || (!kept->running && !is_done)) migrates |= is_migration(change->put);
+        if (!kept || (!kept->running && !is_done))
+            migrates |= spec_is_migration(change->put->spec, change->put->has_count && !change->put->count);
     }
     return changes && migrates;
 }
@@ -279,6 +269,42 @@ int protection_snapshots_take(struct project *p, const struct protection_plan *p
         service_warn("the snapshot has failed, so a rollback of this deployment cannot restore the data");
     }
     return 0;
+}
+
+/* ---- the intent ---- */
+
+static void snapshot_describe(const struct role_plan *r, struct intent *intent) {
+    Conclave__Deployments__Intent *m = &intent->message;
+    struct arena *arena = &intent->client->arena;
+    Conclave__Deployments__Snapshot *s =
+        ARENA_MESSAGE(arena, Conclave__Deployments__Snapshot, CONCLAVE__DEPLOYMENTS__SNAPSHOT__INIT);
+    CHECK(s && (s->volumes = arena_alloc(arena, r->snapshot.count * sizeof *s->volumes)));
+    for (; s->n_volumes < r->snapshot.count; s->n_volumes++)
+        s->volumes[s->n_volumes] = r->snapshot.volumes[s->n_volumes]->number;
+    s->has_max_pause_ms = true;
+    s->max_pause_ms = r->snapshot.max_pause_ms;
+    s->has_required = s->required = r->snapshot_required;
+    m->snapshots = intent_list_grow(intent, m->snapshots, m->n_snapshots, sizeof(void *));
+    m->snapshots[m->n_snapshots++] = s;
+}
+
+static void settings_describe(const struct role_plan *r, struct intent *intent) {
+    Conclave__Deployments__Intent *m = &intent->message;
+    Conclave__Deployments__Settings *s =
+        ARENA_MESSAGE(&intent->client->arena, Conclave__Deployments__Settings, CONCLAVE__DEPLOYMENTS__SETTINGS__INIT);
+    CHECK(s);
+    s->role = (char *)r->role;
+    s->protections = r->changes.protections;
+    s->n_protections = r->changes.n_protections;
+    m->settings = intent_list_grow(intent, m->settings, m->n_settings, sizeof(void *));
+    m->settings[m->n_settings++] = s;
+}
+
+void protection_describe(const struct protection_plan *plan, struct intent *intent) {
+    for (const struct role_plan *r = plan->roles; r; r = r->next) {
+        if (r->snapshot.count) snapshot_describe(r, intent);
+        if (r->changes.n_protections) settings_describe(r, intent);
+    }
 }
 
 /* ---- the plan ---- */

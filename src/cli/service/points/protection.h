@@ -3,6 +3,7 @@
 #ifndef CONCLAVE_CLI_SERVICE_POINTS_PROTECTION_H
 #define CONCLAVE_CLI_SERVICE_POINTS_PROTECTION_H
 
+#include "cli/service/intent.h"
 #include "cli/service/project.h"
 
 struct protection_plan {
@@ -19,8 +20,10 @@ struct planned_services { /* the services that the command deploys */
 /* Compares the file with the cluster, and prints the result as part of the plan. */
 int protection_plan_make(struct project *p, struct planned_services services, bool no_snapshot,
                          struct protection_plan *ret);
-/* Takes the planned snapshots. Call it right before the first change. A failure is only a warning for volumes that
- * this file does not protect itself. */
+/* Adds the snapshots and the settings to the intent. A failed snapshot is only a warning for volumes that this file
+ * does not protect itself. */
+void protection_describe(const struct protection_plan *plan, struct intent *intent);
+/* These do the same below feature level 6. Call them right before the first change. */
 int protection_snapshots_take(struct project *p, const struct protection_plan *plan);
 int protection_settings_store(struct project *p, const struct protection_plan *plan);
 /* Prints a note for each protected volume in the cluster whose snapshots may exceed their pause limit. */
