@@ -39,6 +39,11 @@ enum { OWN_INTERVAL = 'i', OWN_TIMEOUT = 't', OWN_START_PERIOD = 'p', OWN_START_
 /* The status of a running task has this label if it has a VOLUME or an anonymous volume that is deleted with it. */
 #define LABEL_TEMPORARY_VOLUMES "conclave/temporary_volumes"
 
+/* The status of a task has this label if volumes hide image content that differs from what they were populated with.
+ * The value has pairs of a volume name and its mount target, all joined by ':'. */
+#define LABEL_OUTDATED_VOLUMES "conclave/outdated_volumes"
+#define OUTDATED_VOLUMES_BYTES 1024 /* with its NUL */
+
 /* With this label the agent makes the missing directories among the host paths that the task may mount. Its value lists
  * the directories that it must never make, also as the parent of another, joined by ':'. LABEL_NONE makes none at all.
  * Once the paths are mounted, the task's status has the same label. There it lists those that are no files of this

@@ -160,6 +160,36 @@ def test_anonymous_volumes_are_renewed_only_after_the_check(bed, stack):
     bed.shell(f"{stack}-db", "test ! -e /anonymous/row")
 
 
+def test_an_anonymous_volume_that_hides_changed_image_content_gets_a_note(bed, stack):
+    def deploy(build, library, *flags, status=0, **keys):
+        """Each build has its own layer with new files, but only `library` is below the volumes."""
+        image = f"{bed.image.rpartition(':')[0]}:{stack}-{build}"
+        files = entry("modules/a/index", library), entry("named/index", library), entry("build", build.encode())
+        (bed.where / "layer.tar").write_bytes(tar(*files))
+        base = bed.image.removeprefix("oci:")
+        tool("umoci", "raw", "add-layer", "--image", base, "--tag", f"{stack}-{build}", bed.where / "layer.tar")
+        web = DB | {"image": image, "user": "root", "volumes": ["/modules/", "rows_20240101:/named"]} | keys
+        file.write_text(json.dumps({"services": {"web": web}, "volumes": {"rows_20240101": {}}}))
+        return bed.text(*(flags or (*compose, "up", "-d")), status=status)
+
+    file = bed.stack_file(stack)
+    compose = "compose", "-p", stack, "-f", file
+    note = "has changed, but an anonymous volume"
+    assert note not in deploy("first", b"1")
+    bed.shell(f"{stack}-web", "touch /modules/own")
+    assert note not in deploy("rebuilt", b"1")
+    crash = ["grep", "-q", "3", "/modules/a/index"]
+    rules = {"update_config": {"monitor": "5s", "order": "stop-first"}}
+    failed = deploy("broken", b"3", "up", "-p", stack, "-f", file, status=1, command=crash, deploy=rules)
+    assert failed.count(note) == 1, failed
+    bed.cli(*compose, "down")
+    output = deploy("changed", b"2")
+    assert output.count(note) == 1 and "content at /modules" in output, output
+    assert bed.shell(f"{stack}-web", "cat /modules/own /modules/a/index").stdout == "1"
+    assert note not in bed.text(*compose, *output.partition("run conclave compose ")[2].splitlines()[0].split())
+    assert bed.shell(f"{stack}-web", "cat /modules/a/index /named/index").stdout == "21"
+
+
 def test_orphans_are_removed_only_after_the_check(bed, stack):
     up(bed, stack, db=DB)
     old = serving(bed, f"{stack}-db")

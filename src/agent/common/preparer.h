@@ -41,6 +41,7 @@
 #define PREPARER_VOLUMES     "image-volumes" /* the VOLUMEs for which it has failed: LABEL_IMAGE_VOLUMES */
 #define PREPARER_TEMPORARY   "temp-volumes"  /* exists if the task has a volume that LABEL_TEMPORARY_VOLUMES reports */
 #define PREPARER_HOST_PATHS  "host-paths"    /* what the status reports in LABEL_HOST_PATHS */
+#define PREPARER_OUTDATED    "outdated"      /* what the status reports in LABEL_OUTDATED_VOLUMES */
 #define PREPARER_EXPOSED     "exposed"       /* the TCP ports in the image's EXPOSE, separated by spaces */
 #define PREPARER_RESTARTED   "started.last"  /* by the agent: the task has run here before (local_restart.h) */
 #define RUNTIME_BUNDLE       "bundle" /* a tmpfs in the shim's namespace, with the OCI bundle and the runtime's state */

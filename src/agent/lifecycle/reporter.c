@@ -124,9 +124,10 @@ static const char *digest_of(const struct reporter *r, const struct instance *ta
                : NULL;
 }
 
-static const char *host_paths_of(const struct reporter *r, const struct instance *task, char *text, size_t size) {
+static const char *prepared_text(const struct reporter *r, const struct instance *task, const char *file, char *text,
+                                 size_t size) {
     return task->prepared && task->path &&
-                   container_dir_text(r->options.store->work_fd, task->path, PREPARER_HOST_PATHS, text, size) == 0
+                   container_dir_text(r->options.store->work_fd, task->path, file, text, size) == 0
                ? text
                : NULL;
 }
@@ -148,6 +149,7 @@ static int status_of(const struct reporter *r, struct instance *task, const stru
                      const uint8_t uuid[16], const Mesos__V1__TaskStatus *given, struct buf *ret) {
     const struct task_parent *parent = task->parent;
     char address[64], digest[2 * IMAGE_DIGEST_TEXT], volumes[IMAGE_VOLUMES_BYTES + 1], paths[HOST_PATHS_BYTES + 1];
+    char outdated[OUTDATED_VOLUMES_BYTES];
     bool lacks_volumes =
         update->state == TASK_FAILED && task->prepared && task->path &&
         container_dir_text(r->options.store->work_fd, task->path, PREPARER_VOLUMES, volumes, sizeof volumes) == 0 &&
@@ -167,7 +169,9 @@ static int status_of(const struct reporter *r, struct instance *task, const stru
                                        .digest = digest_of(r, task, digest, sizeof digest),
                                        .image_volumes = lacks_volumes ? volumes : NULL,
                                        .temporary_volumes = has_temporary_volumes(r, task, update),
-                                       .host_paths = host_paths_of(r, task, paths, sizeof paths),
+                                       .host_paths = prepared_text(r, task, PREPARER_HOST_PATHS, paths, sizeof paths),
+                                       .outdated_volumes =
+                                           prepared_text(r, task, PREPARER_OUTDATED, outdated, sizeof outdated),
                                        .image_check = update->health == HEALTH_GOOD && health && health->uses_image,
                                        .setup_step = update->state == TASK_FINISHED && step_check_passed(task),
                                        .port_report = &port_report,

@@ -11,7 +11,8 @@ endif()
 
 add_executable(conclave_preparer preparer.c apparmor.c bundle.c cni.c etc_files.c image_store.c image_defaults.c named_volume.c oci_process.c
   fetcher_program.c gpu_files.c host_mounts.c image_blobs.c image_credentials.c image_disk.c image_layers.c image_manifest.c image_pull.c image_pushed.c image_registry.c
-  image_space.c image_stack.c link_local.c mount_guard.c relay_request.c root_view.c seccomp.c secret_files.c shipped_files.c stack_network.c start_check.c storage.c storage_fill.c subpaths.c sysctl.c volumes.c)
+  image_space.c image_stack.c link_local.c mount_guard.c relay_request.c root_view.c seccomp.c secret_files.c shipped_files.c stack_network.c start_check.c storage.c storage_fill.c subpaths.c sysctl.c
+  volume_origin.c volumes.c)
 target_link_libraries(conclave_preparer PRIVATE conclave_prepare_common conclave_volume_disk conclave_network_kernel
   conclave_wire_secrets PkgConfig::JANSSON)
 add_dependencies(conclave_preparer conclave_fetcher)

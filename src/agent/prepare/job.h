@@ -22,10 +22,11 @@ struct job {
     const Conclave__Prepare__Order *order;
     const Conclave__Secrets__Parcel *secrets; /* NULL: the task has no secrets, or this is the fetcher */
     struct container_request request;
-    struct job_user user; /* who runs the task */
-    int dir_fd;           /* the container's directory */
-    const char *step;     /* what is being done, as in "pull the image X"; a failure is told with it */
-    bool optional;        /* no task depends on the work, so a lack of disk space raises no alarm */
+    struct job_user user;  /* who runs the task */
+    int dir_fd;            /* the container's directory */
+    const char *image_key; /* identifies the build of its image; NULL: it has none */
+    const char *step;      /* what is being done, as in "pull the image X"; a failure is told with it */
+    bool optional;         /* no task depends on the work, so a lack of disk space raises no alarm */
 };
 
 /* Reads the order in the working directory, and takes the tools' environment from it. */

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -16,6 +15,7 @@
 #include "agent/prepare/storage.h"
 #include "agent/prepare/subpaths.h"
 #include "agent/prepare/tool.h"
+#include "agent/prepare/volume_origin.h"
 #include "agent/common/preparer.h"
 #include "agent/common/tree.h"
 #include "agent/volumes/disk/locks.h"
@@ -78,14 +78,6 @@ int named_volumes_lock(struct job *job, struct err *err) {
 
 /* ---- a new volume's files ---- */
 
-int image_directory_open(const char *image, const char *target) {
-    if (!image || *target != '/') return -1;
-    int root = path_open(AT_FDCWD, image, O_PATH | O_DIRECTORY, 0);
-    int fd = path_open(root, target, O_RDONLY | O_DIRECTORY, RESOLVE_IN_ROOT);
-    (void)close(root);
-    return fd;
-}
-
 /* The seed is whole and on the disk before it gets its name. */
 static int seed_make(const struct job *job, const char *name, int source, int notes, struct err *err) {
     bool has_files = !directory_is_empty(source);
@@ -114,6 +106,7 @@ static int fill(const struct job *job, const struct container_volume *v, const c
         (void)unlinkat(notes, NOTE_BLANK, 0);
         return 0;
     }
+    volume_origin_record(job, v, image, notes);
     int source = image_directory_open(image, v->target);
     if (source >= 0) {
         rc = seed_make(job, v->source, source, notes, err);
@@ -175,6 +168,7 @@ int named_volume_open(const struct job *job, const struct container_volume *v, c
     if (notes >= 0) rc = fill(job, v, image, notes, directory, err);
     while (rc && !replicated && job_room_made(job, directory, err))
         rc = fill(job, v, image, notes, directory, err);
+    if (rc == 0 && notes >= 0) volume_origin_compare(job, v, image, notes);
     if (rc == 0) directory = subpath_open(job, v, notes, directory, err);
     if (directory < 0) rc = directory;
     if (notes >= 0) (void)close(notes);

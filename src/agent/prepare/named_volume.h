@@ -10,8 +10,6 @@
 int named_volumes_lock(struct job *job, struct err *err);
 /* Returns a descriptor of the volume's directory, or an error. `image` is the path of the image's files, or NULL. */
 int named_volume_open(const struct job *job, const struct container_volume *v, const char *image, struct err *err);
-/* Returns the directory at that path of the image, or -1. Links are followed as the container would follow them. */
-int image_directory_open(const char *image, const char *target);
 /* Fails if a replicated volume was closed meanwhile. A demotion finds only those who have it among their mounts, so
  * this must follow when all are in place. */
 int named_volumes_confirm(struct job *job, struct err *err);

@@ -108,3 +108,11 @@ int host_path_open(const struct job *job, const char *path, struct err *err) {
                        path);
     return fd >= 0 ? fd : err_sys(err, sys, "%.150s on this agent", path);
 }
+
+int image_directory_open(const char *image, const char *target) {
+    if (!image || *target != '/') return -1;
+    int root = path_open(AT_FDCWD, image, O_PATH | O_DIRECTORY, 0);
+    int fd = path_open(root, target, O_RDONLY | O_DIRECTORY, RESOLVE_IN_ROOT);
+    (void)close(root);
+    return fd;
+}

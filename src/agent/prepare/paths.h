@@ -12,6 +12,8 @@
 /* Opens a path below `dir_fd` as O_PATH, following no link. Missing parts become directories of `owner`, but the last
  * one becomes a file if `file` is set. Returns -1 with errno. */
 int path_make(int dir_fd, const char *path, bool file, const struct job_user *owner);
+/* Returns the directory at that path of the image, or -1. Links are followed as the container would follow them. */
+int image_directory_open(const char *image, const char *target);
 /* Returns the absolute path that an open file really has, or "". */
 const char *path_of(int fd);
 /* Writes the path as it reads from the root, without ".", ".." and empty parts. It looks at no file. False: it is too

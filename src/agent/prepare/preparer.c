@@ -122,6 +122,7 @@ static int image_get(struct preparer *p, struct err *err) {
     int rc = image_store_get(&p->job, &entry, err);
     if (rc) return rc;
     p->job.step = text_of("use the image %.150s", p->job.request.image);
+    p->job.image_key = basename(entry);
     rc = bundle_root_mount(&p->job, entry, &p->image, err);
     return rc ? rc : image_read(p, entry, err);
 }

@@ -13,7 +13,6 @@
 #include "agent/common/crash_point.h"
 #include "agent/common/mount_calls.h"
 #include "agent/common/tree.h"
-#include "agent/prepare/named_volume.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/tool.h"
 

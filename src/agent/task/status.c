@@ -51,7 +51,7 @@ static void given_copy(Mesos__V1__TaskStatus *s, const Mesos__V1__TaskStatus *gi
 
 struct status_labels {
     Mesos__V1__Labels all;
-    Mesos__V1__Label items[9 + PORT_FACTS], *list[9 + PORT_FACTS];
+    Mesos__V1__Label items[10 + PORT_FACTS], *list[10 + PORT_FACTS];
     char exit_status[12], local_restarts[12], failures[12], numbers[PORT_FACTS][8];
 };
 
@@ -79,6 +79,7 @@ static Mesos__V1__Labels *labels_make(const struct workload_update *update, cons
     if (facts->image_check) label_add(room, LABEL_IMAGE_CHECK, "true");
     if (facts->setup_step) label_add(room, LABEL_SETUP_STEP, "true");
     if (facts->host_paths) label_add(room, LABEL_HOST_PATHS, facts->host_paths);
+    if (facts->outdated_volumes) label_add(room, LABEL_OUTDATED_VOLUMES, facts->outdated_volumes);
     if (facts->local_restarts) {
         (void)snprintf(room->local_restarts, sizeof room->local_restarts, "%u", facts->local_restarts);
         (void)snprintf(room->failures, sizeof room->failures, "%u", facts->failures);

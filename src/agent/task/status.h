@@ -24,6 +24,7 @@ struct status_facts {
     bool image_check;                      /* reported as LABEL_IMAGE_CHECK: the image's HEALTHCHECK is in effect */
     bool setup_step;                       /* reported as LABEL_SETUP_STEP */
     const char *host_paths;                /* the value of LABEL_HOST_PATHS, or NULL */
+    const char *outdated_volumes;          /* the value of LABEL_OUTDATED_VOLUMES, or NULL */
     const struct port_report *port_report; /* or NULL */
     uint32_t local_restarts, failures;     /* wire/restart/labels.h; reported only if the first is not 0 */
     uint64_t wall_ms;

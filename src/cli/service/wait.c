@@ -41,7 +41,7 @@ struct watch {
     uint64_t converted_bytes; /* of its volumes, when the deadline last expired */
     uint32_t checksum;
     uint64_t probed_ms; /* when a copy was last asked for its health */
-    bool update_failed, health_told, skip_told, unchecked_told;
+    bool update_failed, health_told, skip_told, unchecked_told, outdated_told;
     bool pauses;        /* a port wait delayed it at the last look */
     uint64_t paused_ms; /* in total */
     bool unpinned;      /* its version had no digest at the last look */
@@ -153,6 +153,36 @@ static void skipped_pull_note(struct watch *w, const ServiceRow *s) {
     (void)snprintf(text, sizeof text, "the old copy stops before %s pulls the image: %s", pull->host, pull->message);
     remark(w, "note", text);
     w->skip_told = true;
+}
+
+static void outdated_paths_note(struct watch *w, const ServiceRow *s, char *const *paths, size_t count) {
+    char text[1000];
+    if (w->outdated_told) return;
+    for (size_t i = 0; i < count; i++) {
+        (void)snprintf(text, sizeof text,
+                       "the image's content at %.400s has changed, but an anonymous volume with earlier data hides it; "
+                       "to discard the service's anonymous volumes, run conclave compose up -d -V --no-deps %.100s",
+                       paths[i], s->stack_service);
+        remark(w, "note", text);
+        w->outdated_told = true;
+    }
+}
+
+/* The hidden files may be the reason for a failed update, whose copy the rollback has already replaced. */
+static void outdated_volumes_note(struct watch *w, const ServiceView *view) {
+    const VersionRow *ours = service_version(view, w->awaited.version);
+    for (size_t i = 0; ours && !w->awaited.count_only && i < view->n_copies; i++) {
+        const CopyRow *copy = view->copies[i];
+        if (copy->version == ours->version && !service_copy_ended(copy))
+            outdated_paths_note(w, view->services[0], copy->outdated_volumes, copy->n_outdated_volumes);
+        for (size_t k = 0; k < copy->n_ends; k++) {
+            const Conclave__Catalog__End *end = copy->ends[k];
+            const bool has_failed = ours->failed_task && !strcmp(end->task, ours->failed_task);
+            const bool is_latest = k == 0 && !copy->ready && end->started_wall_ms >= ours->created_wall_ms;
+            if (has_failed || (copy->version == ours->version && is_latest))
+                outdated_paths_note(w, view->services[0], end->outdated_volumes, end->n_outdated_volumes);
+        }
+    }
 }
 
 /* Says what the replacement waits for, because a copy takes many seconds. Returns "" if none is under way. */
@@ -630,6 +660,7 @@ static int watch_look(struct watch *w, bool alone) {
     arena_init(&arena, CLIENT_ANSWER_MAX);
     int rc = service_look(w->c, w->awaited.name, &arena, &view);
     if (rc == 0 && view) skipped_pull_note(w, view->services[0]);
+    if (rc == 0 && view) outdated_volumes_note(w, view);
     if (rc == 0) rc = outcome_update(w, view);
     if (rc == 0 && view) image_change_warn(w, view);
     if (rc == 0 && view && w->outcome == GOES_ON && !w->health_told && clock_mono_ms() - w->probed_ms >= EXPLAIN_MS) {

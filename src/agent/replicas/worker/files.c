@@ -96,7 +96,7 @@ static int file_system_make(const struct worker *w, struct volume_place *ret, st
 }
 
 int files_fill(struct worker *w, struct err *err) {
-    static const char *const kept[] = {NOTE_BLANK, NOTE_UNOWNED, NOTE_SHIPPED, NOTE_DRAFT};
+    static const char *const kept[] = {NOTE_BLANK, NOTE_UNOWNED, NOTE_SHIPPED, NOTE_DRAFT, NOTE_ORIGIN};
     struct volume_place inner;
     int data = -1, notes = -1;
     int rc = plain_open(w, &data, &notes, err);

@@ -213,6 +213,7 @@ void volume_content_notes_drop(const struct volume_place *p) {
     volume_note_drop(p, NOTE_UNWRITTEN);
     volume_note_drop(p, NOTE_WATCHED);
     volume_note_drop(p, NOTE_SUBPATHS);
+    volume_note_drop(p, NOTE_ORIGIN);
     volume_note_drop(p, NOTE_SHIPPED);
 }
 

@@ -13,6 +13,7 @@
  *     watched                 a flag file: it is mounted read-write, but stays `unwritten` while it is as shipped
  *     shipped, and others     shipped.h
  *     subpaths                the paths that were mounted separately (agent/prepare/subpaths.h)
+ *     origin                  a hash of the image content that it was populated with (agent/prepare/volume_origin.h)
  *     seed.tmp/, seed/        the image's files while they are copied, and when they are whole
  *     restoring, restored-*   restore_intent.h
  *   volumes/ROLE/.@points/    point_place.h
@@ -38,6 +39,7 @@
 #define NOTE_WATCHED      "watched"
 #define NOTE_SHIPPED      "shipped"
 #define NOTE_SUBPATHS     "subpaths"
+#define NOTE_ORIGIN       "origin"
 #define NOTE_DRAFT        "draft"    /* a one-off command has shipped files that were not deployed */
 #define NOTE_BROUGHT      "brought-" /* and a hash of a service's name; a hash of the files that it shipped last */
 #define NOTE_RESTORING    "restoring"

@@ -48,7 +48,7 @@ bool point_has_data(int entry_fd) {
 /* ---- notes ---- */
 
 static bool is_content_note(const char *name) {
-    static const char *const names[] = {NOTE_UNOWNED, NOTE_BLANK, NOTE_SHIPPED, NOTE_DRAFT, NOTE_SUBPATHS};
+    static const char *const names[] = {NOTE_UNOWNED, NOTE_BLANK, NOTE_SHIPPED, NOTE_DRAFT, NOTE_SUBPATHS, NOTE_ORIGIN};
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
         if (strcmp(name, names[i]) == 0) return true;
     return false;

@@ -11,7 +11,9 @@
 #include "scheduler/state/services/port_report.h"
 #include "scheduler/state/services/setup_steps.h"
 #include "scheduler/state/services/slot_phase.h"
+#include "scheduler/state/services/status_labels.h"
 #include "scheduler/state/services/unchecked.h"
+#include "scheduler/state/volumes/volumes.h"
 #include "wire/resources_mesos.h"
 #include "wire/resources_need.h"
 #include "wire/task_view.h"
@@ -103,7 +105,38 @@ static void task_members(struct json_writer *w, const struct state *state, const
     member_string(w, "host", agent->hostname);
 }
 
-static void end_write(struct json_writer *w, const struct view *view, const struct task *task) {
+static bool outdated_label_valid(const char *value) {
+    return strlen(value) < OUTDATED_VOLUMES_BYTES;
+}
+
+/* The report of an ended task does not apply to a volume that has been renewed since. */
+static bool volume_is_same(const struct state *state, const struct version *version, const struct task *task,
+                           const char *name) {
+    const struct agent *agent = state_agent(state, task->agent);
+    const char *role = service_role(state, state_service(state, version->service));
+    const struct volume *volume = agent ? state_volume_at(state, role, name, agent->uuid) : NULL;
+    return volume && volume_current(volume) && volume->created_wall_ms <= task->created_wall_ms;
+}
+
+/* Lists only anonymous volumes, because a named volume is meant to outlive its image. */
+static void outdated_volumes_write(struct json_writer *w, const struct state *state, const struct version *version,
+                                   const struct task *task) {
+    const Conclave__Services__Spec *spec = version->parsed;
+    char pairs[OUTDATED_VOLUMES_BYTES], anonymous[VOLUME_NAME_MAX + 1];
+    if (!spec->stack || !spec->stack_service || !version->policy.mount_count) return;
+    if (!label_reported(state, task, LABEL_OUTDATED_VOLUMES, outdated_label_valid, pairs)) return;
+    member_array(w, "outdated_volumes");
+    for (char *rest = pairs; rest;) {
+        const char *name = strsep(&rest, ":"), *target = strsep(&rest, ":");
+        if (!target || *target != '/') break;
+        spec_anonymous_volume(spec->stack, spec->stack_service, target, strlen(target), anonymous);
+        if (!strcmp(name, anonymous) && volume_is_same(state, version, task, name)) json_string(w, target);
+    }
+    json_end_array(w);
+}
+
+static void end_write(struct json_writer *w, const struct view *view, const struct version *version,
+                      const struct task *task) {
     struct arena arena;
     arena_init(&arena, ROW_ARENA_MAX);
     const Mesos__V1__TaskStatus *status = event_status(view->state, task, false, &arena);
@@ -119,6 +152,7 @@ static void end_write(struct json_writer *w, const struct view *view, const stru
     if (status && exit_status < 0 && task->state == TASK_KILLED && task->started_wall_ms) exit_status = 0;
     if (exit_status >= 0) member_u64(w, "exit_status", (uint64_t)exit_status);
     if (!task->started_wall_ms) member_bool(w, "never_ran", true);
+    outdated_volumes_write(w, view->state, version, task);
     json_end_object(w);
     arena_done(&arena);
 }
@@ -168,6 +202,7 @@ static void copy_write(struct json_writer *w, const struct view *view, const str
     member_bool(w, "ready", task && slot_endpoint(state, slot) == task);
     member_u64(w, "failures", old || slot_is_withheld(view->state, slot) ? 0 : slot->failures);
     if (task || end) task_members(w, state, task ? task : end);
+    if (task || end) outdated_volumes_write(w, state, version, task ? task : end);
     if (task && task->has_healthy) member_bool(w, "healthy", task->healthy);
     if (copy_passes_image_check(state, version, task)) member_bool(w, "image_check", true);
     uint16_t unopened =
@@ -187,7 +222,7 @@ static void copy_write(struct json_writer *w, const struct view *view, const str
     if (task && task->state == TASK_STARTING) progress_write(w, view, task);
     member_array(w, "ends");
     for (unsigned i = 0; !old && (end = slot_end(state, slot, i)); i++)
-        end_write(w, view, end);
+        end_write(w, view, version, end);
     json_end_array(w);
     if (service->job) run_write(w, "run", slot);
     json_end_object(w);
