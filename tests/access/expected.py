@@ -122,6 +122,7 @@ admin        200 DELETE backups/target
 operate      409 POST   backups/runs
 admin        409 GET    backups/recovery
 admin        409 POST   backups/key,backups/recovery/finish
+admin        409 POST   backups/recovery/start {}
 admin        404 POST   backups/recovery/machines/none,backups/recovery/volumes/999
 inside       409 POST   backups/tests {"role": "private", "stack": "none", "duration_ms": 1}
 view         200 GET    drills

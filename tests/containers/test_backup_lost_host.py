@@ -1,17 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """Host a1 is lost without warning, with the volumes of a stack and of a framework, in a role that is at its limit.
-The tests share a cluster, in this order."""
+The tests share a cluster, in this order. Later ones restore its state onto spare masters."""
 
+import json
 import os
 import shutil
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from backup_site import BackupSite
+from cluster import request
 from inside import Terminal
 from marks import needs_root
-from testbed import ANY, isolate, until
+from testbed import ANY, Testbed, isolate, until
 
 pytestmark = needs_root
 RESTORE = "backup", "restore", "--missing"
@@ -124,3 +127,108 @@ def test_the_old_volumes_do_not_count_toward_the_limit(site):
     site.cli(*restore)
     site.cli("snapshot", "save", site.where / "state")
     site.cli("snapshot", "verify", site.where / "state")
+
+
+def settled_plan(bed, machines):
+    def attempt():
+        plan = bed.get("backups/recovery")
+        return not plan["provisional"] and len(plan["machines"]) == machines and plan
+
+    return until(f"{machines} machines are absent", attempt)
+
+
+def progress(bed):
+    return bed.get("backups/recovery")["progress"]
+
+
+@pytest.fixture(scope="module")
+def spare(site):
+    """Three masters that were restored from the site's state. None of its agents joins them, so only a confirmed
+    recovery resumes backups. Their own second agent is absent too."""
+    made = Testbed(site.where.parent / "spare", masters=3, agents=2)
+    for node in made.masters + made.agents:
+        node.arguments[:0] = ["env", f"PATH={site.control}:{os.environ['PATH']}"]
+    for master in made.masters:
+        master.arguments[master.arguments.index("--cluster-id") + 1] = site.cluster.cluster_id
+    peers = ",".join(f"{n}={master.host}" for n, master in enumerate(made.masters, 1))
+    directories = [f"{n}={master.dir}" for n, master in enumerate(made.masters, 1)]
+    key = site.masters[0].dir / "secrets.key"
+    site.cli("snapshot", "restore", site.where / "state", "--peers", peers, *directories, "--secret-key", key)
+    with made:
+        made.agents[1].kill()
+        made.agents[1].reap()
+        yield made
+
+
+def test_a_machine_that_returns_is_never_forgotten(site, spare):
+    """The followers are frozen, so that the agent registers after the request is accepted and before it is applied."""
+    machine = max(settled_plan(spare, len(site.agents) + 1)["machines"], key=lambda row: int(row["generation"]))
+    stale = machine | {"generation": 1}
+    assert b"has returned" in spare.api("POST", "backups/recovery/start", {"machines": [stale]}, status=409).body
+    leader = spare.leading()
+    followers = set(spare.masters) - {leader}
+
+    def uncommitted():
+        members = json.loads(request(leader.host, "GET", "/conclave/v1/status")[2])["members"]
+        return sorted(int(row["lag_entries"]) for row in members)[1]  # Both followers lack these.
+
+    with ThreadPoolExecutor() as pool:
+        for master in followers:
+            master.kill(signal.SIGSTOP)
+        before, body = uncommitted(), json.dumps({"machines": [machine]})
+        response = pool.submit(request, leader.host, "POST", "/conclave/v1/backups/recovery/start", body, timeout=30)
+        until("the request is in the log", lambda: uncommitted() > before, pause=0.01)
+        spare.agents[1].start()
+        until("the registration is in the log", lambda: uncommitted() > before + 1, pause=0.01)
+        for master in followers:
+            master.kill(signal.SIGCONT)
+        assert response.result()[0] == 200
+    until("the recovery ends", lambda: progress(spare)["phase"] == "done")
+    assert progress(spare)["notes"] == ["machine a2 has returned, and keeps its volumes"]
+    plan = spare.get("backups/recovery")
+    assert len(plan["machines"]) == len(site.agents) and plan["restore_pending"] and not plan["progress"]["jobs"]
+    spare.api("POST", "backups/recovery/start", {"machines": [machine]}, status=409)
+
+
+def test_a_recovery_outlives_its_client_and_its_leader(site, spare):
+    earlier, pids = progress(spare)["id"], site.control / "pids"
+    pids.write_text("")
+    (site.control / "slow-restore").write_text("1\n")
+    with spare.spawn(*RESTORE, "--yes") as client:
+        until("the plan is submitted", lambda: progress(spare)["id"] != earlier, pause=0.01)
+        client.kill()
+    restic = int(until("a restore starts", pids.read_text, pause=0.01).split()[0])
+    os.kill(restic, signal.SIGSTOP)
+    assert progress(spare)["phase"] == "restoring"
+    leader = spare.leading()
+    leader.kill()
+    leader.reap()
+    os.kill(restic, signal.SIGCONT)
+    until("the recovery ends", lambda: progress(spare)["phase"] == "done")
+    plan = spare.get("backups/recovery")
+    assert not plan["machines"] and not plan["restore_pending"], plan
+    assert [(row["name"], row["state"]) for row in plan["volumes"]] == [("more", "no-backup")]
+    assert [file.read_text() for file in spare.where.glob("a?/volumes/*/prices/allowed")] == ["saved"]
+
+
+def test_below_level_6_an_interrupted_command_says_what_is_left(site):
+    where = site.where.parent / "level-5"
+    where.mkdir()
+    with BackupSite(where, agents=2, master_flags=["--feature-level", "5"]) as old:
+        old.create_volume("notes")
+        word = old.rewrite("notes")
+        old.cli("backup", "run")
+        old.agents[0].kill()
+        old.agents[0].reap()
+        (old.control / "pids").write_text("")
+        (old.control / "slow-restore").write_text("1024\n")
+        with old.spawn(*RESTORE, "--yes") as client:
+            restic = int(until("the restore starts", (old.control / "pids").read_text, pause=0.01).split()[0])
+            os.kill(restic, signal.SIGSTOP)
+            client.send_signal(signal.SIGINT)
+            output = client.communicate()[1]
+        os.kill(restic, signal.SIGCONT)
+        assert client.returncode == 130, output
+        assert "forgetting 1 of 1 machines and starting to restore 1 of 1 volumes" in output, output
+        old.cli(*RESTORE)
+        assert old.shell("notes-db", "cat /data/word").stdout == word

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "point_random.h"
-#include "scheduler/state/backups/backups.h"
+#include "scheduler/state/backups/recovery.h"
 #include "scheduler/state/command.h"
 
 #define MAKE(...) make_packed(COMMAND(__VA_ARGS__)->message)
@@ -100,12 +100,26 @@ static struct made volume_command(struct draw *draw, const struct state *state, 
     return kind < 10 ? random_inventory(draw, state, v) : random_begin(draw, state, v);
 }
 
+static struct made random_recovery(struct draw *draw, const struct state *state) {
+    const struct backup_target *target = state_backup_target(state);
+    uint32_t number = 1 + below(draw, 4);
+    const struct agent *agent = state_agent(state, number);
+    uint64_t generation = agent && below(draw, 4) ? agent_generation(agent) : 0;
+    if (!recovery_is_active(target) || below(draw, 8) == 0)
+        return MAKE(recovery_begin, .agents = &number, .n_agents = 1, .generations = &generation, .n_generations = 1);
+    return MAKE(recovery_step, .recovery = target->recovery - (below(draw, 8) == 0),
+                .phase = 1 + below(draw, RECOVERY_PHASE(DONE)), .has_agent = true, .agent = number, .has_volume = true,
+                .volume = below(draw, 4), .note = (char *)"cannot restore data");
+}
+
 struct made backup_random(struct draw *draw, const struct state *state) {
     if (!state_keeps_points(state) || below(draw, 4)) return point_random(draw, state);
     const struct volume *volume = volume_draw(draw, state);
     const uint32_t kind = below(draw, 36);
     if (kind == 35 || !state_backup_target(state)) return random_target(draw);
     if (kind == 34) return MAKE(backup_run, );
+    if (kind == 33 && state_config(state)->level >= RECOVERY_LEVEL && below(draw, 4))
+        return random_recovery(draw, state);
     if (kind == 33) return MAKE(backup_resume, );
     if (kind == 32)
         return MAKE(backup_tested, .role = (char *)"*", .stack = (char *)"shop", .duration_ms = 1,

@@ -218,6 +218,7 @@ class Probes:
         if cluster.status()["level"] >= 6:
             accept = "recover accept-loss --data-dir DIR"
             self.all[f"exit {accept} :", f"json {accept} :"] = lambda: self.command(accept)
+            self.route_add("master", "POST", "backups/recovery/start", "{}")
 
     def level_3_add(self) -> None:
         level = surface_level_3

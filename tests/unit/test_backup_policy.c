@@ -15,6 +15,7 @@
 #include "scheduler/planner/backup_manifest.h"
 #include "scheduler/planner/backup_policy.h"
 #include "scheduler/planner/point_policy.h"
+#include "scheduler/state/backups/recovery.h"
 #include "scheduler/state/points/protections.h"
 #include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/volumes/replicas.h"
@@ -613,6 +614,52 @@ static void a_replicated_volume_is_recovered_only_without_any_replica(void **unu
     assert_true(lost->phase == VOLUME_KEPT && lost->holders == 1 && lost->family->count == 1);
 }
 
+static enum outcome_code recovery_confirm(const struct agent *agent, uint64_t generation) {
+    uint32_t number = agent->number;
+    return DO(recovery_begin, .agents = &number, .n_agents = 1, .generations = &generation, .n_generations = 1);
+}
+
+static const struct volume *volume_on(const struct agent *agent) {
+    return neighbour_after(state_volumes_of(m.w.state, agent), NULL);
+}
+
+static void a_recovery_covers_only_the_machines_that_were_confirmed_and_have_not_returned(void **unused) {
+    const struct agent *lost = state_agent(m.w.state, 1), *other = state_agent(m.w.state, 2);
+    const uint64_t planned = agent_generation(lost);
+    (void)unused;
+    machine_lose(lost);
+    APPLY(agent_returned, .agent = lost->number);
+    machine_lose(lost);
+    assert_int_equal(recovery_confirm(lost, planned), OUTCOME_REFUSED);
+    assert_false(recovery_is_active(target()));
+
+    assert_int_equal(recovery_confirm(lost, agent_generation(lost)), OUTCOME_OK);
+    assert_false(recovery_covers(m.w.state, target(), volume_on(lost)));
+    APPLY(agent_forget, .agent_id = lost->id);
+    machine_forget(other);
+    state_load(&m.w, state_save(m.w.state));
+    lost = state_agent(m.w.state, 1);
+    assert_true(recovery_covers(m.w.state, target(), volume_on(lost)));
+    assert_false(recovery_covers(m.w.state, target(), volume_on(state_agent(m.w.state, 2))));
+    APPLY(recovery_step, .recovery = target()->recovery, .phase = RECOVERY_PHASE(FORGETTING), .has_agent = true,
+          .agent = lost->number);
+    assert_false(recovery_covers(m.w.state, target(), volume_on(lost)));
+}
+
+static void a_recovery_ignores_stale_steps_and_ends_with_its_cluster(void **unused) {
+    (void)unused;
+    APPLY(recovery_begin, );
+    const uint64_t replaced = target()->recovery;
+    APPLY(recovery_begin, );
+    assert_int_equal(DO(recovery_step, .recovery = replaced, .phase = RECOVERY_PHASE(DONE)), OUTCOME_NO_CHANGE);
+    APPLY(recovery_step, .recovery = target()->recovery, .phase = RECOVERY_PHASE(FINISHING));
+    assert_int_equal(DO(recovery_step, .recovery = target()->recovery, .phase = RECOVERY_PHASE(RESTORING)),
+                     OUTCOME_NO_CHANGE);
+    assert_true(recovery_is_active(target()));
+    masters_restore();
+    assert_false(recovery_is_active(target()));
+}
+
 static void fault_inject(void) {
     const uint64_t kind = rng_below(&m.rng, 24);
     m.failure = kind == 0 ? BACKUP_WORK_FAILURE(FULL) : 0;
@@ -741,6 +788,8 @@ int main(void) {
         TEST(restored_masters_prune_only_after_the_original_must_have_stopped),
         TEST(restored_masters_without_an_original_agent_wait_for_the_user),
         TEST(a_replicated_volume_is_recovered_only_without_any_replica),
+        TEST(a_recovery_covers_only_the_machines_that_were_confirmed_and_have_not_returned),
+        TEST(a_recovery_ignores_stale_steps_and_ends_with_its_cluster),
         cmocka_unit_test(faults_harm_no_backup_and_the_next_run_succeeds),
         cmocka_unit_test(random_commands_keep_the_invariants_across_snapshots),
     };

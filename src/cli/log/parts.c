@@ -83,6 +83,8 @@ static const struct row {
     {"backup_key_reserve", "backups", NULL},
     {"backup_key_reveal", "backups", NULL},
     {"backup_resume", "backups", NULL},
+    {"recovery_begin", "backups agent#agents", NULL},
+    {"recovery_step", "backups phase=phase volume#volume", NULL},
     {"backup_tested", "stack=stack role=role", NULL},
     {"backup_begin", "backups work=work role=role lease=lease", NULL},
     {"backup_end", "backups role=role lease=lease failure=failure", NULL},

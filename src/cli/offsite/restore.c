@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave backup restore --missing forgets the absent machines, and restores their volumes onto the others.
  *
- * The masters derive the plan from their state, and finish every restore that has begun. An interrupted command can
- * therefore be run again. */
+ * The masters derive the plan from their state. From feature level 6 on, the command submits the confirmed plan and
+ * watches the leader carry it out. Below that level it sends each step itself, and the masters finish only the restores
+ * that have begun. In both cases an interrupted command can be run again. */
 #include <unistd.h>
 
 #include "base/bits.h"
 #include "base/clock.h"
+#include "base/hash.h"
 #include "cli/service/points/client.h"
 #include "cli/service/stack_client.h"
 #include "cli/term/confirm.h"
@@ -29,11 +31,16 @@ struct recovery {
     uint64_t begun_ms; /* every connected agent must have responded since then */
     Plan *plan;
     struct arena plan_arena;
+    VolumeJob **finished; /* the restores that have succeeded */
+    size_t finished_count;
+    /* from feature level 6 on */
+    struct bits awaited; /* job IDs */
+    uint64_t noted_id;   /* the recovery of which `noted_count` notes were printed */
+    size_t noted_count;
+    /* below that level */
     struct bits attempted; /* volume numbers, so that a failed restore is not repeated */
     const char *running[CONCURRENT_JOBS];
-    size_t running_count;
-    VolumeJob **finished;
-    size_t finished_count;
+    size_t running_count, forgotten_count, started_count;
 };
 
 static int plan_read(struct recovery *r) {
@@ -43,11 +50,20 @@ static int plan_read(struct recovery *r) {
     return service_get_in(&r->client, API(get_recovery_plan, &r->plan, .heard_ms = heard_ms), &r->plan_arena);
 }
 
+static bool is_in_phase(const Plan *plan, const char *phase) {
+    return plan->progress && !strcmp(plan->progress->phase, phase);
+}
+
+static bool is_finishing(const Plan *plan) {
+    return is_in_phase(plan, "finishing");
+}
+
 /* Reads the plan while the condition holds, for at most `wait_ms`. */
-static int plan_await(struct recovery *r, bool (*is_pending)(const Plan *), const char *what, uint64_t wait_ms) {
+static int plan_await(struct recovery *r, bool (*is_pending)(const Plan *), const char *what, uint64_t wait_ms,
+                      bool is_announced) {
     const uint64_t end_ms = clock_mono_ms() + wait_ms;
     int rc = plan_read(r);
-    if (rc == 0 && is_pending(r->plan)) stack_report("waiting for %s", what);
+    if (rc == 0 && is_pending(r->plan) && is_announced) stack_report("waiting for %s", what);
     while (rc == 0 && is_pending(r->plan)) {
         if (interrupted()) return EXIT_INTERRUPTED;
         if (clock_mono_ms() >= end_ms)
@@ -60,6 +76,11 @@ static int plan_await(struct recovery *r, bool (*is_pending)(const Plan *), cons
 
 static bool is_provisional(const Plan *plan) {
     return plan->provisional;
+}
+
+/* After a leader change, the data of agents that have not reconnected yet appears to be missing. */
+static bool may_misreport(const Plan *plan) {
+    return plan->provisional && (plan->n_volumes || plan->n_images);
 }
 
 static bool is_restoring_images(const Plan *plan) {
@@ -117,12 +138,100 @@ static int plan_confirm(struct recovery *r) {
 
 /* ---- the restore ---- */
 
+static int job_await(struct recovery *r, const char *id) {
+    struct service_client *c = &r->client;
+    const size_t size = r->finished_count * sizeof(VolumeJob *);
+    VolumeJob *job = NULL;
+    int rc = volume_job_await(c, id, r->wait_ms, &job);
+    if (rc) return job && !strcmp(job->state, "failed") ? 0 : rc;
+    restored_volumes_print(c, job);
+    r->finished = arena_grow(&c->arena, r->finished, size, size + sizeof(VolumeJob *));
+    if (!r->finished) return err_set(&c->err, ERR_NOMEM, "out of memory; run the command again");
+    r->finished[r->finished_count++] = job;
+    return 0;
+}
+
+static int images_await(struct recovery *r) {
+    return plan_await(r, is_restoring_images, "the images", r->wait_ms ? r->wait_ms : IMAGES_MS, true);
+}
+
+static void persistent_note(const LostVolume *volume) {
+    if (volume->persistent)
+        stack_report("note: to use %s, its framework must create a volume with the same ID and role on the new machine",
+                     volume->name);
+}
+
+/* ---- from feature level 6 on ---- */
+
+static void notes_report(struct recovery *r) {
+    const Conclave__RecoveryApi__Progress *progress = r->plan->progress;
+    if (r->noted_id != progress->id) r->noted_count = 0;
+    r->noted_id = progress->id;
+    for (; r->noted_count < progress->n_notes; r->noted_count++)
+        stack_report("%s", progress->notes[r->noted_count]);
+}
+
+/* Returns a restore that has not been awaited yet, or NULL. */
+static const char *job_take(struct recovery *r) {
+    const Conclave__RecoveryApi__Progress *progress = r->plan->progress;
+    for (size_t i = 0; i < progress->n_jobs; i++)
+        if (bits_add(&r->awaited, hash64_of(progress->jobs[i], strlen(progress->jobs[i])) | 1))
+            return progress->jobs[i];
+    return NULL;
+}
+
+/* If another command submits a plan meanwhile, that one takes over the work, and is watched instead. */
+static int volumes_watch(struct recovery *r) {
+    uint64_t idle_since_ms = clock_mono_ms();
+    while (!interrupted()) {
+        int rc = plan_read(r);
+        if (rc || !r->plan->progress) return rc;
+        notes_report(r);
+        const char *job = job_take(r);
+        if (job) {
+            rc = job_await(r, job);
+            if (rc) return rc;
+            idle_since_ms = clock_mono_ms();
+            continue;
+        }
+        if (!is_in_phase(r->plan, "forgetting") && !is_in_phase(r->plan, "restoring")) return 0;
+        if (r->wait_ms && clock_mono_ms() - idle_since_ms >= SETTLE_MS + r->wait_ms)
+            return err_set(&r->client.err, ERR_IO, "timed out waiting for the next restore; see conclave status");
+        interrupt_sleep_ms(POLL_MS);
+    }
+    return EXIT_INTERRUPTED;
+}
+
+static int plan_submit(struct recovery *r) {
+    const Plan *plan = r->plan;
+    Conclave__RecoveryApi__Start body = CONCLAVE__RECOVERY_API__START__INIT;
+    if (!plan->n_machines && !plan->n_volumes && !plan->n_images && !plan->restore_pending) return 0;
+    body.machines = plan->machines;
+    body.n_machines = plan->n_machines;
+    int rc = service_post(&r->client, API_BODY(start_recovery, &body, NULL), NULL);
+    r->client.sent = true;
+    if (rc) return rc;
+    for (size_t i = 0; i < plan->n_volumes; i++)
+        if (is_restorable(plan->volumes[i])) persistent_note(plan->volumes[i]);
+    rc = volumes_watch(r);
+    if (rc == 0) rc = images_await(r);
+    if (rc == 0) rc = plan_await(r, is_finishing, "the recovery to finish", IMAGES_MS, false);
+    if (rc == 0) return plan_await(r, may_misreport, "the agents to respond", SETTLE_MS, true);
+    stack_report("the recovery was accepted and continues in the background; to see what is still missing, run "
+                 "conclave backup restore --missing --dry-run");
+    return rc;
+}
+
+/* ---- below feature level 6 ---- */
+
 static int machines_forget(struct recovery *r) {
     struct service_client *c = &r->client;
     for (size_t i = 0; i < r->plan->n_machines; i++) {
+        if (interrupted()) return EXIT_INTERRUPTED;
         int rc = service_post(c, API(forget_lost_machine, NULL, .agent = r->plan->machines[i]->agent_id), NULL);
         c->sent = true;
         if (rc && rc != ERR_NOT_FOUND) return rc;
+        r->forgotten_count++;
     }
     return 0;
 }
@@ -147,9 +256,8 @@ static int job_start(struct recovery *r, const LostVolume *volume) {
     for (size_t i = 0; i < started->n_volumes; i++)
         (void)bits_add(&r->attempted, started->volumes[i]);
     job_track(r, started->job);
-    if (volume->persistent)
-        stack_report("note: to use %s, its framework must create a volume with the same ID and role on the new machine",
-                     volume->name);
+    r->started_count += started->n_volumes;
+    persistent_note(volume);
     return 0;
 }
 
@@ -158,25 +266,14 @@ static int jobs_start(struct recovery *r) {
     r->running_count = 0;
     for (size_t i = 0; rc == 0 && i < r->plan->n_volumes && r->running_count < CONCURRENT_JOBS; i++) {
         const LostVolume *v = r->plan->volumes[i];
-        if (v->job)
+        if (interrupted())
+            rc = EXIT_INTERRUPTED;
+        else if (v->job)
             job_track(r, v->job);
         else if (is_restorable(v) && bits_add(&r->attempted, v->number))
             rc = job_start(r, v);
     }
     return rc;
-}
-
-static int job_await(struct recovery *r, const char *id) {
-    struct service_client *c = &r->client;
-    const size_t size = r->finished_count * sizeof(VolumeJob *);
-    VolumeJob *job = NULL;
-    int rc = volume_job_await(c, id, r->wait_ms, &job);
-    if (rc) return job && !strcmp(job->state, "failed") ? 0 : rc;
-    restored_volumes_print(c, job);
-    r->finished = arena_grow(&c->arena, r->finished, size, size + sizeof(VolumeJob *));
-    if (!r->finished) return err_set(&c->err, ERR_NOMEM, "out of memory; run the command again");
-    r->finished[r->finished_count++] = job;
-    return 0;
 }
 
 static int volumes_restore(struct recovery *r) {
@@ -202,6 +299,29 @@ static int backups_resume(struct recovery *r) {
     return rc;
 }
 
+static int steps_send(struct recovery *r) {
+    const size_t machines = r->plan->n_machines;
+    const bool is_paused = r->plan->restore_pending && !r->plan->rehearsal;
+    size_t volumes = 0;
+    for (size_t i = 0; i < r->plan->n_volumes; i++)
+        volumes += is_restorable(r->plan->volumes[i]);
+    int rc = machines_forget(r);
+    if (rc == 0) rc = volumes_restore(r);
+    if (rc == 0) rc = images_await(r);
+    if (rc == 0) rc = backups_resume(r);
+    if (rc == 0) return 0;
+    stack_report("the recovery has stopped after forgetting %zu of %zu machines and starting to restore %zu of %zu "
+                 "volumes%s",
+                 r->forgotten_count, machines, r->started_count,
+                 volumes > r->started_count ? volumes : r->started_count,
+                 is_paused ? ", and has not resumed backups" : "");
+    stack_report("below feature level 6, only the restores that have started continue; to finish, run conclave backup "
+                 "restore --missing again");
+    return rc;
+}
+
+/* ---- the result ---- */
+
 static int remainder_report(struct service_client *c, const Plan *plan) {
     for (size_t i = 0; i < plan->n_volumes; i++) {
         const LostVolume *v = plan->volumes[i];
@@ -218,7 +338,7 @@ static int remainder_report(struct service_client *c, const Plan *plan) {
 }
 
 static int migrations_await(struct recovery *r) {
-    int rc = plan_await(r, is_migrating, "migrations to run again", r->wait_ms ? r->wait_ms : SERVICES_MS);
+    int rc = plan_await(r, is_migrating, "migrations to run again", r->wait_ms ? r->wait_ms : SERVICES_MS, true);
     if (rc || r->plan->n_migrations == 0) return rc;
     for (size_t i = 0; i < r->plan->n_migrations; i++) {
         const char *name = r->plan->migrations[i]->name;
@@ -231,10 +351,9 @@ static int migrations_await(struct recovery *r) {
 static int recover(struct recovery *r) {
     struct service_client *c = &r->client;
     int rc = plan_confirm(r);
-    if (rc == 0) rc = machines_forget(r);
-    if (rc == 0) rc = volumes_restore(r);
-    if (rc == 0) rc = plan_await(r, is_restoring_images, "the images", r->wait_ms ? r->wait_ms : IMAGES_MS);
-    if (rc == 0) rc = backups_resume(r);
+    if (rc) return rc;
+    interrupt_catch();
+    rc = r->plan->progress ? plan_submit(r) : steps_send(r);
     if (rc == 0) rc = remainder_report(c, r->plan);
     if (rc == 0) rc = migrations_await(r);
     for (size_t i = 0; rc == 0 && i < r->finished_count; i++)
@@ -248,7 +367,7 @@ static int run(struct recovery *r) {
         return err_set(&c->err, ERR_INVALID,
                        "--missing is required; to restore a single volume, use conclave volume restore");
     r->begun_ms = clock_mono_ms();
-    int rc = plan_await(r, is_provisional, "the agents to respond", SETTLE_MS);
+    int rc = plan_await(r, is_provisional, "the agents to respond", SETTLE_MS, true);
     if (rc) return rc;
     plan_print(c, r->plan);
     if (!r->dry_run) rc = recover(r);
@@ -260,7 +379,8 @@ static int run(struct recovery *r) {
 
 CLI_COMMAND("backup", "restore", backup_restore_main, .help = "restore the volumes and images of lost machines",
             .about = "Lists the absent machines and the age of each backup, and asks for confirmation. Data that a "
-                     "connected\nmachine still has is never replaced. If the command is interrupted, run it again.",
+                     "connected\nmachine still has is never replaced. From feature level 6 on, the recovery continues "
+                     "if the command is\ninterrupted. It is always safe to run the command again.",
             .examples = "conclave backup restore --missing --dry-run\n"
                         "conclave backup restore --missing\n");
 int backup_restore_main(int argc, char **argv) {
@@ -279,5 +399,6 @@ int backup_restore_main(int argc, char **argv) {
     int rc = run(&r);
     arena_done(&r.plan_arena);
     bits_clear(&r.attempted);
+    bits_clear(&r.awaited);
     return service_client_end(&r.client, rc);
 }

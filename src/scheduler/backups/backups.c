@@ -9,6 +9,7 @@
 #include "scheduler/backups/cluster_work.h"
 #include "scheduler/backups/follower_probe.h"
 #include "scheduler/backups/image_restores.h"
+#include "scheduler/backups/recovery_work.h"
 #include "scheduler/backups/role_work.h"
 #include "scheduler/backups/takeover_watch.h"
 #include "scheduler/backups/target_check.h"
@@ -21,6 +22,7 @@ struct backups {
     struct agent_orders orders;
     struct cluster_work cluster;
     struct image_restores images;
+    struct recovery_work recovery;
     struct target_check check;
     struct follower_probe probe;
     struct takeover_watch watch;
@@ -113,6 +115,7 @@ void backups_tick(struct backups *b, uint64_t now_ms) {
     cluster_work_tick(&b->cluster, now_ms);
     orders_sync(b, now_ms);
     takeover_watch_tick(&b->watch, now_ms);
+    if (!context->proposals) recovery_work_tick(&b->recovery, context, &b->images, now_ms);
     if (context->proposals || now_ms < context->policy_ms) return;
     context->policy.restores_images = b->images.running > 0;
     if (!backup_policy_run(&context->policy, context->lead->state, leader_cluster_ms(context->lead), clock_wall_ms()))
@@ -159,6 +162,7 @@ void backups_term_ended(struct backups *b) {
     agent_orders_clear(&b->orders);
     cluster_work_clear(&b->cluster);
     image_restores_clear(&b->images);
+    b->recovery = (struct recovery_work){0};
     target_check_clear(&b->check);
     takeover_watch_clear(&b->watch);
 }

@@ -128,6 +128,8 @@
     X(backup_target_remove, BackupTargetRemove, 5)                                                                     \
     X(backup_run, BackupRun, 5)                                                                                        \
     X(backup_resume, BackupResume, 5)                                                                                  \
+    X(recovery_begin, RecoveryBegin, 6)                                                                                \
+    X(recovery_step, RecoveryStep, 6)                                                                                  \
     X(job_rewind, JobRewind, 5)                                                                                        \
     X(backup_key_reserve, BackupKeyReserve, 5)                                                                         \
     X(backup_key_reveal, BackupKeyReveal, 5)                                                                           \

@@ -20,7 +20,8 @@ PLAIN = """/ /page /health /ready /version /redirect /metrics /metrics/snapshot 
     audit ca join events hash read snapshots snapshot scrub archive log files/times files/tasks usage images
     images/upload survival unknown-replicas restore-points volume-jobs volume-snapshots volume-protections mounts/accept
     backups backups/status backups/target backups/key backups/runs backups/tests backups/recovery
-    backups/recovery/machines backups/recovery/volumes backups/recovery/finish drills incidents""".split()
+    backups/recovery/machines backups/recovery/volumes backups/recovery/finish backups/recovery/start drills
+    incidents""".split()
 ]
 
 

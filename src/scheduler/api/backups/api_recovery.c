@@ -2,39 +2,25 @@
  * Serves conclave backup restore --missing, and records the results of conclave backup test. */
 #include "base/clock.h"
 #include "conclave/recovery_api.pb-c.h"
-#include "scheduler/agents/images.h"
+#include "scheduler/agents/agents.h"
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/points/point_calls.h"
 #include "scheduler/api/run_rights.h"
 #include "scheduler/api/volumes/volume_rights.h"
 #include "scheduler/backups/backups.h"
+#include "scheduler/backups/recovery_work.h"
 #include "scheduler/planner/recovery_placement.h"
+#include "scheduler/state/backups/recovery.h"
 #include "scheduler/state/backups/restore_tests.h"
 #include "scheduler/state/points/migrations.h"
 #include "wire/names.h"
 #include "wire/utf8.h"
 
-#define ROWS_MAX     2000  /* in each list, which bounds the time on the state thread */
-#define RECONNECT_MS 10000 /* a shorter absence may be a restart or an election */
-
-static bool is_connected(const void *agents, const struct agent *agent) {
-    return agents_here(agents, agent->number);
-}
-
-static uint64_t free_bytes(const void *agents, const struct agent *agent) {
-    return agents_free_bytes(agents, agent);
-}
+#define ROWS_MAX RECOVERY_MACHINES_MAX /* in each list, which bounds the time on the state thread */
 
 static struct loss_preview preview_of(const struct call *call) {
-    return (struct loss_preview){is_connected, call->parts->agents, free_bytes};
-}
-
-/* Whether the agent may be about to report data that makes a restore unnecessary. */
-static bool is_reconnecting(struct agents *agents, const struct agent *agent) {
-    if (agent->status != AGENT_ACTIVE) return false;
-    if (agents_here(agents, agent->number)) return !agent_keeps_volumes(agent) && agents_keep_volumes(agents, agent);
-    return agents_silence_ms(agents, agent->number) < RECONNECT_MS;
+    return recovery_preview(call->parts->agents);
 }
 
 /* The connection of a machine that has lost power stays open for several seconds, so only a response proves life. */
@@ -61,11 +47,12 @@ static bool machines_write(struct json_writer *w, const struct call *call) {
     unsigned count = 0;
     member_array(w, "machines");
     for (const struct agent *a = NULL; (a = state_agent_next(call->lead->state, a ? a->number : 0));) {
-        is_provisional |= is_reconnecting(call->parts->agents, a) || is_unconfirmed(call, a);
+        is_provisional |= recovery_agent_may_reconnect(call->parts->agents, a) || is_unconfirmed(call, a);
         if (agent_given_up(a) || agents_here(call->parts->agents, a->number) || ++count > ROWS_MAX) continue;
         json_begin_object(w);
         member_string(w, "agent_id", a->id);
         member_string(w, "hostname", a->hostname);
+        member_u64(w, "generation", agent_generation(a));
         json_end_object(w);
     }
     json_end_array(w);
@@ -119,7 +106,7 @@ static bool images_write(struct json_writer *w, const struct call *call) {
     unsigned count = 0;
     member_array(w, "images");
     for (const struct image *image = NULL; (image = state_image_next(state, image ? image->number : 0));) {
-        if (image->unused_wall_ms || agents_image_copies(call->parts->agents, image).count) continue;
+        if (!recovery_image_is_missing(call->parts->agents, image)) continue;
         if (++count > ROWS_MAX) break;
         const char *error = backups_image_error(call->parts->backups, image);
         json_begin_object(w);
@@ -149,6 +136,27 @@ static bool migrations_write(struct json_writer *w, const struct state *state) {
     return count <= ROWS_MAX;
 }
 
+static void progress_write(struct json_writer *w, const struct state *state) {
+    static const char *const phases[] = {"done", "forgetting", "restoring", "finishing", "done"};
+    const struct backup_target *target = state_backup_target(state);
+    char id[POINT_ID_TEXT], note[RECOVERY_NOTE_MAX + 1];
+    member_object(w, "progress");
+    member_u64(w, "id", target->recovery);
+    member_string(w, "phase", phases[target->recovery_phase]);
+    member_array(w, "jobs");
+    for (const struct volume_job *job = NULL;
+         target->recovery && (job = recovery_job_after(state, target->recovery_first_job, job));)
+        json_string(w, point_id_text(job->id, id));
+    json_end_array(w);
+    member_array(w, "notes");
+    for (const char *at = target->recovery_notes, *end; (end = strchr(at, '\n')); at = end + 1) {
+        (void)snprintf(note, sizeof note, "%.*s", (int)(end - at), at);
+        json_string(w, note);
+    }
+    json_end_array(w);
+    json_end_object(w);
+}
+
 void serve_get_recovery_plan(struct call *call) {
     struct json_writer w;
     struct buf body;
@@ -167,12 +175,48 @@ void serve_get_recovery_plan(struct call *call) {
     member_bool(&w, "truncated", !is_complete);
     member_bool(&w, "restore_pending", state_backup_target(call->lead->state)->restore_pending);
     member_bool(&w, "rehearsal", state_is_rehearsal(call->lead->state));
+    if (state_config(call->lead->state)->level >= RECOVERY_LEVEL) progress_write(&w, call->lead->state);
     json_end_object(&w);
     call_reply_json(call, &body);
     buf_done(&body);
 }
 
 /* ---- changes ---- */
+
+/* Returns false after an error response. */
+static bool absence_require(const struct call *call, const struct agent *agent) {
+    struct agents *agents = call->parts->agents;
+    if (!agents_here(agents, agent->number) && !recovery_agent_may_reconnect(agents, agent)) return true;
+    call_reply_format(call, 409, "%.64s has responded within the last %d seconds, so it is not lost: try again",
+                      agent->hostname, RECOVERY_RECONNECT_MS / 1000);
+    return false;
+}
+
+/* An unknown agent is skipped, because its record may have expired since the plan was read. */
+void serve_start_recovery(struct call *call) {
+    const Conclave__RecoveryApi__Start *body = call_body_or_reply(call);
+    uint32_t agents[RECOVERY_MACHINES_MAX];
+    uint64_t generations[RECOVERY_MACHINES_MAX];
+    size_t count = 0;
+    if (!body || !target_require(call)) return;
+    if (body->n_machines > RECOVERY_MACHINES_MAX) {
+        call_reply_format(call, 400, "machines: at most %d entries are allowed", RECOVERY_MACHINES_MAX);
+        return;
+    }
+    for (size_t i = 0; i < body->n_machines; i++) {
+        const Conclave__RecoveryApi__Machine *machine = body->machines[i];
+        const struct agent *agent = state_agent_by_id(call->lead->state, machine->agent_id);
+        if (!agent) continue;
+        if (!absence_require(call, agent)) return;
+        agents[count] = agent->number;
+        generations[count++] = machine->has_generation ? machine->generation : agent_generation(agent);
+    }
+    const struct command *begin = COMMAND(recovery_begin, .agents = agents, .n_agents = count,
+                                          .generations = generations, .n_generations = count);
+    call_propose(call, begin, NULL);
+}
+
+/* Clients below feature level 6, and those of release 0.5.0, send the following three requests instead. */
 
 /* Unlike agent_gone, this lets the machine return, so that its newer data can still be read. It does not wait for the
  * agent timeout. If the agent registers in between, apply ignores the first command and refuses the second. */
@@ -182,11 +226,7 @@ void serve_forget_lost_machine(struct call *call) {
         call_reply_text(call, 404, "Agent not found: see conclave agent ls");
         return;
     }
-    if (agents_here(call->parts->agents, agent->number) || is_reconnecting(call->parts->agents, agent)) {
-        call_reply_format(call, 409, "%.64s has responded within the last %d seconds, so it is not lost: try again",
-                          agent->hostname, RECONNECT_MS / 1000);
-        return;
-    }
+    if (!absence_require(call, agent)) return;
     if (agent->status == AGENT_ACTIVE) {
         const struct command *mark = COMMAND(agent_unreachable, .agent = agent->number, .since = agent->since);
         int rc = leader_propose(call->lead, NULL, mark, NULL, NULL);

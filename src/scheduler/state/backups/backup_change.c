@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "scheduler/state/backups/backup_groups.h"
 #include "scheduler/state/points/point_change.h"
+#include "scheduler/state/backups/recovery.h"
 #include "scheduler/state/volumes/volume_change.h"
 
 static uint64_t role_hash(const char *role) {
@@ -150,6 +151,10 @@ void backups_begin_incarnation(struct state *state) {
     struct backup_target *target = backup_target_change(state);
     staged_backups_drop(state); /* The lost cluster has since pruned them, or named them in a manifest. */
     target->restore_pending = true;
+    /* A recovery was confirmed only for the lost cluster. */
+    target->recovery = target->recovery_first_job = target->recovery_volume = target->recovery_phase = 0;
+    bytes_set(&target->recovery_machines, NULL, 0);
+    text_set(&target->recovery_notes, "");
     target->unclaimed = true;
     if (target->incarnation && target->incarnation < UINT32_MAX) target->incarnation++;
     target->superseded = false;
@@ -194,6 +199,11 @@ const char *backups_fault(const struct state *state) {
     if (target && (target->sealed.len < SECRET_SEAL_BYTES || target->published > target->uploads ||
                    target->finished_run > target->run || !state_backup_repository(state, CLUSTER_REPOSITORY)))
         return "the backup target is malformed";
+    if (target &&
+        (recovery_machine_count(target) > RECOVERY_MACHINES_MAX ||
+         target->recovery_machines.len % RECOVERY_MACHINE_BYTES || target->recovery_phase > RECOVERY_PHASE(DONE) ||
+         strlen(target->recovery_notes) > RECOVERY_NOTES_MAX))
+        return "the recovery is malformed";
     for (const struct point *p = NULL; (p = state_point_next(state, p ? p->number : 0));) {
         if (!point_is_backup(p)) continue;
         if (p->removing || backup_point_id(p->snapshot) != p->id || !state_backup_repository(state, p->role))

@@ -35,9 +35,15 @@
     X(27, tested_stack, TEXT)                                                                                          \
     X(28, test_duration_ms, U64)                                                                                       \
     X(29, test_error, TEXT)                                                                                            \
-    X(40, last_old_agent, U32)  /* the highest agent number when the masters were restored */                          \
-    X(41, shared_until_ms, U64) /* cluster time until which the original cluster may still be writing */               \
-    X(42, incarnation, U32)     /* of its backups since it took the target back; 0: that of the cluster */
+    X(40, last_old_agent, U32)       /* the highest agent number when the masters were restored */                     \
+    X(41, shared_until_ms, U64)      /* cluster time until which the original cluster may still be writing */          \
+    X(42, incarnation, U32)          /* of its backups since it took the target back; 0: that of the cluster */        \
+    X(1420, recovery, U64)           /* the rest is described in recovery.h; the index of the RecoveryBegin, or 0 */   \
+    X(1421, recovery_phase, U32)     /* RECOVERY_PHASE */                                                              \
+    X(1422, recovery_machines, BLOB) /* for each, the agent's number (4 bytes) and its generation (8) */               \
+    X(1423, recovery_first_job, U64) /* the number of its first volume job */                                          \
+    X(1424, recovery_volume, U64)    /* the volumes up to this number have been handled */                             \
+    X(1425, recovery_notes, TEXT)    /* each ends with a newline */
 
 struct backup_target {
     BACKUP_TARGET_RECORD(RECORD_FIELD_MEMBER)
