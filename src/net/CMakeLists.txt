@@ -18,7 +18,7 @@ endif()
 
 conclave_library(conclave_net
   SOURCES address.c detected_address.c master_probe.c host_file.c http_accept.c http_answer.c http_client.c http_conn.c http_guard.c http_overlap.c http_reply.c http_request.c http_response.c http_scan.c http_share.c http_upload.c http_internal.c http_server.c join_token.c link.c link_bytes.c link_channel.c link_frame.c link_lane.c link_server.c net.c net_stream.c own_address.c probe.c read_set.c tls.c tls_authority.c tls_cert.c tls_clock.c tls_conn.c tls_identity.c
-    tls_ticket.c credential.c handshake_gate.c sha256.c x25519.c zookeeper_conn.c zookeeper_server.c zookeeper_url.c
+    tls_ticket.c credential.c handshake_gate.c sha256.c x25519.c zookeeper/zookeeper_conn.c zookeeper/zookeeper_server.c zookeeper/zookeeper_url.c
   LIBS conclave_base conclave_llhttp PkgConfig::UV PkgConfig::OPENSSL)
 
 add_subdirectory(api)

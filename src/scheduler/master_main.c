@@ -16,7 +16,7 @@
 #include "consensus/log/disk_file.h"
 #include "consensus/log/known_nodes.h"
 #include "net/host_file.h"
-#include "net/zookeeper_conn.h"
+#include "net/zookeeper/zookeeper_conn.h"
 #include "net/tls_cert.h"
 #include "net/operator/domain.h"
 #include "net/operator/files.h"

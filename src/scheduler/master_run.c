@@ -18,7 +18,7 @@
 #include "consensus/log/crash_mark.h"
 #include "net/host_file.h"
 #include "net/tls_clock.h"
-#include "net/zookeeper_server.h"
+#include "net/zookeeper/zookeeper_server.h"
 #include "scheduler/node/host_address.h"
 #include "scheduler/node/leader_node.h"
 #include "scheduler/node/turn.h"

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "fuzz_text.h"
-#include "net/zookeeper_conn.h"
+#include "net/zookeeper/zookeeper_conn.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What the plan says about a service: the URLs of its labels, and whether an update takes it down. */
-#include "cli/service/plan_notes.h" /* before cmocka, which defines a macro `fail` */
+#include "cli/service/notes/plan_notes.h" /* before cmocka, which defines a macro `fail` */
 
 #include "../lib/cmocka_all.h"
 

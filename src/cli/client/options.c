@@ -14,7 +14,7 @@
 #include "cli/client/dev_file.h"
 #include "cli/term/print.h"
 #include "net/host_file.h"
-#include "net/zookeeper_url.h"
+#include "net/zookeeper/zookeeper_url.h"
 
 static const char *leading_context;
 

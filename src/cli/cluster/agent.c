@@ -8,7 +8,7 @@
 #include "cli/client/api.h"
 #include "cli/client/lookup.h"
 #include "cli/cluster/agent_drain.h"
-#include "cli/service/volume_notes.h"
+#include "cli/service/notes/volume_notes.h"
 #include "cli/term/list.h"
 #include "cli/term/plain.h"
 #include "cli/term/print.h"

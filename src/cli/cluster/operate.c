@@ -10,7 +10,7 @@
 #include "cli/client/lookup.h"
 #include "cli/cluster/status.h"
 #include "cli/service/names.h"
-#include "cli/service/volume_notes.h"
+#include "cli/service/notes/volume_notes.h"
 #include "scheduler/state/command.h"
 #include "wire/json_write.h"
 

@@ -2,7 +2,7 @@
 #include "cli/compose/local_edits.h"
 
 #include "cli/compose/copies.h"
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "services/spec/spec_one_off.h"
 #include "services/spec/spec_secrets.h"
 

@@ -14,7 +14,7 @@
 #include "cli/image/builder.h"
 #include "cli/service/deployment.h"
 #include "cli/service/names.h"
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "cli/service/orphans.h"
 #include "cli/service/put.h"
 #include "cli/service/stack_values.h"

@@ -8,7 +8,7 @@
 #include "base/size.h"
 #include "cli/mesos/resources.h"
 #include "cli/mesos/verdicts.h"
-#include "net/zookeeper_url.h"
+#include "net/zookeeper/zookeeper_url.h"
 #include "wire/names.h"
 
 #define LIST_BYTES 4096 /* of a flag */

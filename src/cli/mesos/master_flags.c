@@ -6,7 +6,7 @@
 
 #include "base/number.h"
 #include "cli/mesos/verdicts.h"
-#include "net/zookeeper_url.h"
+#include "net/zookeeper/zookeeper_url.h"
 #include "wire/names.h"
 
 #define PING_MS     15000 /* the defaults of Mesos */

@@ -34,7 +34,7 @@
 #include "cli/service/put.h"
 #include "cli/service/role_hints.h"
 #include "cli/task/logs.h"
-#include "cli/service/volume_notes.h"
+#include "cli/service/notes/volume_notes.h"
 #include "mesos/v1/scheduler.pb-c.h"
 #include "wire/json.h"
 #include "wire/recordio.h"

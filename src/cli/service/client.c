@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "cli/service/stray_copies.h"
 #include "cli/term/plain.h"
 #include "wire/container_values.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "cli/service/put.h"
 #include "cli/service/stack_cluster.h"
 #include "services/spec/spec_secrets.h"

@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "cli/service/deployment.h"
-#include "cli/service/down_notes.h"
+#include "cli/service/notes/down_notes.h"
 #include "cli/service/git_origin.h"
 #include "cli/service/names.h"
 #include "cli/service/namesakes.h"
@@ -13,7 +13,7 @@
 #include "cli/service/sequence.h"
 #include "cli/service/stack_client.h"
 #include "cli/service/stray_copies.h"
-#include "cli/service/volume_notes.h"
+#include "cli/service/notes/volume_notes.h"
 #include "cli/term/interrupt.h"
 
 enum removal_notes { NOTES_NONE, NOTES_VOLUMES, NOTES_ALL };

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "cli/service/stack_client.h"
 #include "cli/term/confirm.h"
 #include "cli/term/program.h"

@@ -9,7 +9,7 @@
 #include "cli/image/build_job.h"
 #include "cli/image/build_set.h"
 #include "cli/image/push.h"
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "cli/term/interrupt.h"
 
 static bool texts_equal(const char *a, const char *b) {

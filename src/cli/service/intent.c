@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/err_cause.h"
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "cli/service/points/client.h"
 #include "cli/service/stack_client.h"
 #include "cli/term/interrupt.h"

@@ -5,7 +5,7 @@
 #include "base/reason_codes.h"
 #include "base/released_text.h"
 #include "cli/service/down.h"
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "cli/service/stack_roles.h"
 #include "cli/term/interrupt.h"
 #include "services/spec/ingress.h"

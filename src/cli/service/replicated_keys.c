@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "cli/service/volume_find.h"
 #include "services/spec/spec_replicas.h"
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "services/spec/spec_order.h"
 
 /* The masters record a creation from feature level 3 on. */

@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "cli/service/deployment.h"
 #include "cli/service/git_origin.h"
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "cli/service/points/client.h"
 #include "cli/service/secret_client.h"
 #include "cli/service/stack_client.h"

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "cli/service/secret_client.h"
 #include "cli/service/shipped_edits.h"
 #include "services/spec/spec_files.h"

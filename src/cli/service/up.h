@@ -8,7 +8,7 @@
 #include "cli/service/deployment.h"
 #include "cli/service/image_builds.h"
 #include "cli/service/intent.h"
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "cli/service/orphans.h"
 #include "cli/service/points/protection.h"
 #include "cli/service/stack_values.h"

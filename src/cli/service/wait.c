@@ -10,7 +10,7 @@
 #include "base/err_cause.h"
 #include "base/reason_codes.h"
 #include "base/released_text.h"
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/print.h"
 #include "cli/service/logs.h"

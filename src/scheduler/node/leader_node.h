@@ -3,7 +3,7 @@
 #ifndef CONCLAVE_SCHEDULER_NODE_LEADER_NODE_H
 #define CONCLAVE_SCHEDULER_NODE_LEADER_NODE_H
 
-#include "net/zookeeper_conn.h"
+#include "net/zookeeper/zookeeper_conn.h"
 #include "scheduler/node/leader.h"
 
 /* Brings *node (zeroed at first) up to date. It follows from the log, so all masters agree. False: no leader is

@@ -2,7 +2,7 @@
 #include "cli/service/points/protection.h"
 
 #include "base/check.h"
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "cli/service/points/client.h"
 #include "cli/service/points/trash_notes.h"
 #include "cli/service/stack_client.h"

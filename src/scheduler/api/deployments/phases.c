@@ -142,10 +142,10 @@ static bool start_check(struct run *r, uint32_t entry) {
     buf_init(&body, COMMAND_BYTES_MAX);
     CHECK(buf_append_str(&body, run_definition(r, entry)) == 0);
     run_call(r, &(struct run_step){API_pull_service_image,
-                               {.name = service->name, .attempt = r->record->number, .check = true},
-                               .json = &body,
-                               .is_trial = true,
-                               .on_response = on_start_checked});
+                                   {.name = service->name, .attempt = r->record->number, .check = true},
+                                   .json = &body,
+                                   .is_trial = true,
+                                   .on_response = on_start_checked});
     return false;
 }
 
@@ -233,10 +233,10 @@ static bool snapshotting_advance(struct run *r) {
     body.n_protections = settings->n_protections;
     body.protections = settings->protections;
     run_call(r, &(struct run_step){API_set_volume_protections,
-                               {.role = settings->role, .source = intent->source},
-                               .message = &body,
-                               .advances = true,
-                               .on_response = on_settings_stored});
+                                   {.role = settings->role, .source = intent->source},
+                                   .message = &body,
+                                   .advances = true,
+                                   .on_response = on_settings_stored});
     return false;
 }
 
@@ -268,7 +268,7 @@ static void ending_fail(struct run *r, const struct ending *e) {
 static void stop_send(struct run *r, uint32_t entry, const struct service *service) {
     const struct start_facts facts = service_start_facts(r->state, service);
     struct run_step step = {API_stop_service, run_conditional(r, entry), .entries = &entry, .entry_count = 1,
-                        .marks = MARK_STOP_SENT};
+                            .marks = MARK_STOP_SENT};
     /* A service that had exited stays stopped after a failure, because starting it would run its command again. */
     if (r->has_definitions && !service->stopped && (facts.is_active || service->job)) step.marks |= MARK_WAS_ACTIVE;
     step.args.has_grace_ms = r->intent->has_grace_ms && r->intent->services[entry]->stop;
@@ -368,9 +368,9 @@ static void on_volume_deleted(struct run *r, const struct step_response *respons
 static bool volumes_delete(struct run *r) {
     if (volumes_done(r) >= r->intent->n_delete_volumes) return true;
     run_call(r, &(struct run_step){API_delete_volume,
-                               {.number = r->intent->delete_volumes[volumes_done(r)], .has_number = true},
-                               .advances = true,
-                               .on_response = on_volume_deleted});
+                                   {.number = r->intent->delete_volumes[volumes_done(r)], .has_number = true},
+                                   .advances = true,
+                                   .on_response = on_volume_deleted});
     return false;
 }
 
@@ -418,7 +418,7 @@ static bool releasing_advance(struct run *r) {
         if ((entry.marks & (MARK_WAS_ACTIVE | MARK_SWITCHED)) != MARK_WAS_ACTIVE) continue;
         if (!service || !service->stopped || service->revision != entry.revision) continue;
         struct run_step step = {API_restart_service, run_conditional(r, r->position), .is_privileged = true,
-                            .on_response = on_released};
+                                .on_response = on_released};
         step.args.has_pull = true;
         run_call(r, &step);
         return false;

@@ -138,8 +138,8 @@ static bool all_send(struct run *r, bool is_trial) {
     bool *no_start = run_step_memory(r, size * sizeof *no_start);
     struct buf body;
     struct run_step step = {API_put_services,          put_arguments(r, is_trial), .json = &body,
-                        .is_trial = is_trial,      .entries = entries,         .marks = MARK_SWITCHED,
-                        .on_response = on_all_sent};
+                            .is_trial = is_trial,      .entries = entries,         .marks = MARK_SWITCHED,
+                            .on_response = on_all_sent};
     if (r->is_split || exceeds_one_request(r)) return false;
     for (uint32_t i = 0; i < size; i++) {
         if (!intent_defines(r->intent->services[i])) continue;
@@ -171,8 +171,8 @@ static void one_send(struct run *r, uint32_t entry, bool is_trial) {
     const struct api_args condition = run_conditional(r, entry);
     struct buf body;
     struct run_step step = {API_put_service,        put_arguments(r, is_trial), .json = &body,
-                        .is_trial = is_trial,   .entries = &entry,          .entry_count = 1,
-                        .marks = MARK_SWITCHED, .on_response = on_one_sent};
+                            .is_trial = is_trial,   .entries = &entry,          .entry_count = 1,
+                            .marks = MARK_SWITCHED, .on_response = on_one_sent};
     for (size_t i = entry + 1; i < r->intent->n_services && !step.args.more; i++)
         step.args.more = intent_defines(r->intent->services[i]);
     step.args.name = service->name;

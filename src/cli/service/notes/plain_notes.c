@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/plain_notes.h"
+#include "cli/service/notes/plain_notes.h"
 
 #include <stdio.h>
 #include <unistd.h>
 
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "cli/term/plain.h"
 #include "services/body/port_variables.h"
 #include "services/compose/failover.h"

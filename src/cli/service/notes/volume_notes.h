@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What other commands say of volumes, and ask about them. A cluster that keeps no volumes has nothing to say. */
-#ifndef CONCLAVE_CLI_SERVICE_VOLUME_NOTES_H
-#define CONCLAVE_CLI_SERVICE_VOLUME_NOTES_H
+#ifndef CONCLAVE_CLI_SERVICE_NOTES_VOLUME_NOTES_H
+#define CONCLAVE_CLI_SERVICE_NOTES_VOLUME_NOTES_H
 
 #include "cli/service/client.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/volume_notes.h"
+#include "cli/service/notes/volume_notes.h"
 
 #include <stdio.h>
 #include <string.h>

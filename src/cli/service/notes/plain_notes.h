@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Reports where a plain file means something else than it does under Docker Compose. */
-#ifndef CONCLAVE_CLI_SERVICE_PLAIN_NOTES_H
-#define CONCLAVE_CLI_SERVICE_PLAIN_NOTES_H
+#ifndef CONCLAVE_CLI_SERVICE_NOTES_PLAIN_NOTES_H
+#define CONCLAVE_CLI_SERVICE_NOTES_PLAIN_NOTES_H
 
 #include "cli/service/client.h"
 #include "services/body/tree.h"

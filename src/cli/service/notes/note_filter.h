@@ -2,8 +2,8 @@
  * Makes `up` print a note only when its cause is new. The cluster stores fingerprints of the notes that applied to the
  * last deployment, so this also works from a machine that has never run the command. A note whose cause goes away is
  * forgotten. Without a filter, and below SHOWN_NOTES_LEVEL, every note is new. */
-#ifndef CONCLAVE_CLI_SERVICE_NOTE_FILTER_H
-#define CONCLAVE_CLI_SERVICE_NOTE_FILTER_H
+#ifndef CONCLAVE_CLI_SERVICE_NOTES_NOTE_FILTER_H
+#define CONCLAVE_CLI_SERVICE_NOTES_NOTE_FILTER_H
 
 #include "cli/service/client.h"
 

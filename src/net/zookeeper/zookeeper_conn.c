@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * A frame is a length and a Jute record: big-endian integers, and strings and lists behind their length (-1: null). */
-#include "net/zookeeper_conn.h"
+#include "net/zookeeper/zookeeper_conn.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Reports the side effects of `down` on a stack: interrupted jobs, running dependents and deleted secrets. */
-#ifndef CONCLAVE_CLI_SERVICE_DOWN_NOTES_H
-#define CONCLAVE_CLI_SERVICE_DOWN_NOTES_H
+#ifndef CONCLAVE_CLI_SERVICE_NOTES_DOWN_NOTES_H
+#define CONCLAVE_CLI_SERVICE_NOTES_DOWN_NOTES_H
 
 #include "cli/service/client.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/down_notes.h"
+#include "cli/service/notes/down_notes.h"
 
 #include "cli/service/secret_client.h"
 #include "cli/service/stack_client.h"

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/path_notes.h"
+#include "cli/service/notes/path_notes.h"
 
 #include <stdio.h>
 
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 #include "cli/service/volume_find.h"
 #include "services/spec/spec_paths.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "net/zookeeper_url.h"
+#include "net/zookeeper/zookeeper_url.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  * A listener for ZooKeeper clients (zookeeper_conn.h). It serves only while its owner vouches for a node. Otherwise it
  * closes connections, as a ZooKeeper without a quorum does, so that clients go on to another server. */
-#ifndef CONCLAVE_NET_ZOOKEEPER_SERVER_H
-#define CONCLAVE_NET_ZOOKEEPER_SERVER_H
+#ifndef CONCLAVE_NET_ZOOKEEPER_ZOOKEEPER_SERVER_H
+#define CONCLAVE_NET_ZOOKEEPER_ZOOKEEPER_SERVER_H
 
 #include <uv.h>
 
 #include "net/address.h"
-#include "net/zookeeper_conn.h"
+#include "net/zookeeper/zookeeper_conn.h"
 
 #define ZK_GRACE_MS 2000 /* existing clients keep the last node so long, which spares them an ordinary election */
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "cli/service/plan_notes.h"
+#include "cli/service/notes/plan_notes.h"
 
 #include <stdio.h>
 
 #include "cli/service/downtime.h"
-#include "cli/service/note_filter.h"
+#include "cli/service/notes/note_filter.h"
 
 void plan_urls_find(const struct compose_service *service, struct proxy_urls *ret) {
     struct proxy_set set;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "net/zookeeper_server.h"
+#include "net/zookeeper/zookeeper_server.h"
 
 #include <stdlib.h>
 

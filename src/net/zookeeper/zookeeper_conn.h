@@ -3,8 +3,8 @@
  *
  * The tree is read-only. It has one directory with its ancestors, and one node in that directory. A session holds
  * nothing but watches, so any server takes any session id. Clients set their watches again when they reconnect. */
-#ifndef CONCLAVE_NET_ZOOKEEPER_CONN_H
-#define CONCLAVE_NET_ZOOKEEPER_CONN_H
+#ifndef CONCLAVE_NET_ZOOKEEPER_ZOOKEEPER_CONN_H
+#define CONCLAVE_NET_ZOOKEEPER_ZOOKEEPER_CONN_H
 
 #include "base/buf.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What `up` does about the host paths of a stack while the cluster, or the stored version, gives them no home. */
-#ifndef CONCLAVE_CLI_SERVICE_PATH_NOTES_H
-#define CONCLAVE_CLI_SERVICE_PATH_NOTES_H
+#ifndef CONCLAVE_CLI_SERVICE_NOTES_PATH_NOTES_H
+#define CONCLAVE_CLI_SERVICE_NOTES_PATH_NOTES_H
 
 #include "cli/service/client.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * What the plan of `up` says about a service beside its changes. */
-#ifndef CONCLAVE_CLI_SERVICE_PLAN_NOTES_H
-#define CONCLAVE_CLI_SERVICE_PLAN_NOTES_H
+#ifndef CONCLAVE_CLI_SERVICE_NOTES_PLAN_NOTES_H
+#define CONCLAVE_CLI_SERVICE_NOTES_PLAN_NOTES_H
 
 #include "cli/service/client.h"
 #include "services/proxy/urls.h"

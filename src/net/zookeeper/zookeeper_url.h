@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The address by which Mesos finds its leader: zk://[USER:PASSWORD@]HOST[:PORT],.../PATH. Pure. */
-#ifndef CONCLAVE_NET_ZOOKEEPER_URL_H
-#define CONCLAVE_NET_ZOOKEEPER_URL_H
+#ifndef CONCLAVE_NET_ZOOKEEPER_ZOOKEEPER_URL_H
+#define CONCLAVE_NET_ZOOKEEPER_ZOOKEEPER_URL_H
 
 #include "net/address.h"
 #include "net/ports.h"
