@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/name_set.h"
 #include "scheduler/api/aside.h"
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/deployments/intent.h"
@@ -198,6 +199,23 @@ void serve_get_deployment(struct call *call) {
     reply_message(call->x, &row.base);
 }
 
+/* Returns the first of the names that is not a service of the intent, or NULL. */
+static const char *entries_find(const Intent *intent, const Conclave__Deployments__Cancel *body, uint32_t *ret,
+                                size_t *ret_count) {
+    struct map wanted = {0}, found = {0};
+    const char *unknown = NULL;
+    for (size_t i = 0; i < body->n_services; i++)
+        (void)name_set_add(&wanted, body->services[i]);
+    for (uint32_t i = 0; i < intent->n_services; i++)
+        if (name_set_find(&wanted, intent->services[i]->name) && name_set_add(&found, intent->services[i]->name))
+            ret[(*ret_count)++] = i;
+    for (size_t i = 0; !unknown && i < body->n_services; i++)
+        if (!name_set_find(&found, body->services[i])) unknown = body->services[i];
+    map_done(&wanted);
+    map_done(&found);
+    return unknown;
+}
+
 void serve_cancel_deployment(struct call *call) {
     const struct deployment_record *d = deployment_find(call);
     const Conclave__Deployments__Cancel *body = d ? call_body_or_reply(call) : NULL;
@@ -206,20 +224,17 @@ void serve_cancel_deployment(struct call *call) {
         call_reply_text(call, 403, "Only its author or an administrator can cancel a deployment");
         return;
     }
-    const Intent *intent = intent_of(call, d);
     uint32_t *entries = memory(call, body->n_services * sizeof *entries);
-    for (size_t i = 0; i < body->n_services; i++) {
-        for (entries[i] = 0; entries[i] < intent->n_services; entries[i]++)
-            if (!strcmp(intent->services[entries[i]]->name, body->services[i])) break;
-        if (entries[i] < intent->n_services) continue;
-        call_reply_format(call, 400, "services: %.63s is not part of deployment %" PRIu64, body->services[i],
-                          d->number);
+    size_t count = 0;
+    const char *unknown = entries_find(intent_of(call, d), body, entries, &count);
+    if (unknown) {
+        call_reply_format(call, 400, "services: %.63s is not part of deployment %" PRIu64, unknown, d->number);
         return;
     }
     Conclave__Deployments__Started draft = CONCLAVE__DEPLOYMENTS__STARTED__INIT;
     draft.number = d->number;
     call_propose(call,
-                 COMMAND(deployment_cancel, .deployment = d->number, .n_entries = body->n_services, .entries = entries,
+                 COMMAND(deployment_cancel, .deployment = d->number, .n_entries = count, .entries = entries,
                          .has_if_unchanged = body->if_unchanged, .if_unchanged = body->if_unchanged),
                  &draft.base);
 }
