@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The overview's applications and the navigation in Chromium. The tests share a cluster, and run in order."""
+"""The overview, the navigation and a stack's deployments in Chromium. The tests share a cluster, and run in order."""
 
+import json
 import os
 
 import pytest
 from backup_targets import Directory, fast_restic
 from chromium import DESKTOP, PHONE, expect, open_tab
 from marks import needs_root
-from testbed import Namespaces, Testbed, isolate
+from testbed import Namespaces, Testbed, isolate, until
 
 pytestmark = needs_root
 SERVER = {"image": "IMAGE", "command": "httpd -f", "stop_signal": "SIGKILL", "restart": "always", "x-drain": "0s",
@@ -84,3 +85,77 @@ def test_two_rows_of_links_reach_every_screen(tab, width):
             expect(tab.page).to_have_title(f"{screen.inner_text()} · Conclave")
             reached.add(screen.inner_text())
     assert reached == SCREENS
+
+
+def confirm(tab) -> list[str]:
+    """Confirms the open dialog, and returns the paths of the changes that the page has sent for it."""
+    paths = []
+
+    def record(request) -> None:
+        if request.method != "GET" and "dry_run=1" not in request.url:
+            paths.append(request.url.partition("/conclave/v1/")[2].partition("?")[0])
+
+    tab.page.on("request", record)
+    tab.page.locator("dialog .solid").click()
+    expect(tab.page.locator("dialog")).to_have_count(0)
+    tab.page.remove_listener("request", record)
+    return paths
+
+
+def members(bed, key: str) -> dict:
+    return {one["stack_service"]: one[key] for one in bed.get("services?source=blog")["services"]}
+
+
+def test_each_action_of_a_stack_is_one_deployment(bed, tab):
+    bed.up("blog", {"services": {"app": SERVER | {"depends_on": ["db"]}, "db": SERVER}})
+    tab.go("stack?id=blog")
+    for verb in "Stop", "Start", "Restart":
+        before = members(bed, "revision")
+        tab.click(verb)
+        assert confirm(tab) == ["deployments/submit"]
+        assert all(revision > before[name] for name, revision in members(bed, "revision").items())
+        status = "stopped" if verb == "Stop" else "running"
+        until(f"blog is {status}", lambda wanted=status: set(members(bed, "status").values()) == {wanted})
+
+
+def test_a_failed_deployment_stays_in_the_dialog(bed, tab):
+    tab.click("Stop")
+    tab.sees("Services: blog-app, blog-db", "dialog")
+    bed.cli("scale", "blog-db", 2, "--detach")
+    tab.page.locator("dialog .solid").click()
+    tab.sees("db was modified concurrently", "[role=alert]")
+    tab.click("Cancel")
+    assert members(bed, "stopped") == {"app": False, "db": False}
+
+
+def test_the_page_sends_each_request_if_the_masters_run_no_deployments(bed, tab):
+    older = bed.get("services/blog-app")
+    del older["runs_deployments"]
+    tab.page.route("**/services/blog-app?limit=1", lambda route: route.fulfill(json=older), times=1)
+    tab.click("Stop")
+    assert confirm(tab) == ["services/blog-app/stop", "services/blog-db/stop"]
+    assert members(bed, "stopped") == {"app": True, "db": True}
+
+
+def test_an_updated_migration_gets_a_snapshot_and_the_stack_shows_its_phase(bed, tab):
+    def update(seconds: int, *, skips_snapshot: bool) -> int:
+        """Changes the migration, and returns the number of volumes that were saved for its revision."""
+        tab.go("service?id=notes-migrate")
+        tab.click("Update")
+        field = tab.page.locator("dialog textarea")
+        field.fill(json.dumps(json.loads(field.input_value()) | {"command": ["sleep", str(seconds)]}))
+        tab.page.get_by_label("Take no snapshot").set_checked(skips_snapshot)
+        assert confirm(tab) == ["deployments/submit"]
+        return bed.get("stacks/notes/history")["revisions"][0].get("saved_volumes", 0)
+
+    awaited = {"migrate": {"condition": "service_completed_successfully"}}
+    db = SERVER | {"volumes": ["rows:/data"], "depends_on": awaited}
+    migrate = {"image": "IMAGE", "command": "true", "stop_signal": "SIGKILL"}
+    bed.up("notes", {"x-backup": True, "services": {"db": db, "migrate": migrate}, "volumes": {"rows": {}}})
+    assert update(0, skips_snapshot=True) == 0
+    assert update(600, skips_snapshot=False) == 1
+    tab.go("stacks")
+    expect(cell(tab, "notes", "State")).to_contain_text("phase: deploying")
+    tab.go("stack?id=notes")
+    tab.sees("A deployment is in progress (phase: deploying)", ".notice")
+    assert (tab.flaws() and tab.flaws()) == []  # The live screen can change during a check.

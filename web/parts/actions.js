@@ -2,7 +2,8 @@
 // Everything that changes the cluster. Each action first says what it will do, and asks.
 import { useState } from 'preact/hooks';
 import { change, read, servicePath, useOnce, useRead } from '../lib/api.js';
-import { count } from '../lib/format.js';
+import { deploy } from '../lib/deployments.js';
+import { count, sentence } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { link, serviceLink } from '../lib/route.js';
 import { Field, Form, open, tell } from './dialog.js';
@@ -55,7 +56,8 @@ function RunForm() {
 }
 
 // The update carries the revision that the form was opened at, so it never overwrites a colleague's change.
-function UpdateForm({ service: { name, revision, role }, spec }) {
+// A change of a stack's service is submitted as a deployment, which takes the snapshots that x-backup requires.
+function UpdateForm({ service: { name, revision, role, source }, spec, submits }) {
   const initial = JSON.stringify(spec, null, 2);
   const [text, setText] = useState(initial);
   let preview;
@@ -64,23 +66,33 @@ function UpdateForm({ service: { name, revision, role }, spec }) {
   } catch (error) {
     preview = html`<p class="reason warn">Invalid JSON: ${error.message}</p>`;
   }
+  const act = async ({ skip }) => {
+    const definition = JSON.parse(text);
+    if (submits && differences(spec, definition).length)
+      return deploy({ source, no_snapshot: Boolean(skip), services: [{ name, if_revision: revision, definition }] });
+    return change('PUT', servicePath(name), definition, { if_revision: revision, role, ...await ordered() });
+  };
+  const done = ({ warnings = [] }) => [`The update of ${name} has started.`, ...warnings.map(sentence)].join(' ');
   return html`
-    <${Form} title="Update ${name}" verb="Update" done="The update of ${name} has started."
-      act=${async () =>
-        change('PUT', servicePath(name), JSON.parse(text), { if_revision: revision, role, ...await ordered() })}>
+    <${Form} title="Update ${name}" verb="Update" done=${done} act=${act}>
       <label class="field">
         <span>Definition (a Compose service, as JSON)</span>
         <textarea class="mono" rows="14" spellcheck=${false} defaultValue=${initial}
           onInput=${(event) => setText(event.target.value)} />
       </label>
       ${preview}
+      ${submits && html`
+        <label class="row"><input type="checkbox" name="skip" />Take no snapshot of protected volumes</label>`}
     <//>`;
 }
 
 export const run = () => open(RunForm);
 
 export const update = ({ name }) => read(servicePath(name), { limit: 1 }).then(
-  ({ services, versions }) => open(UpdateForm, { service: services[0], spec: versions.find((one) => one.wanted).spec }),
+  ({ services: [service], versions, runs_deployments }) => open(UpdateForm, {
+    service, spec: versions.find((one) => one.wanted).spec,
+    submits: runs_deployments && Boolean(service.stack) && service.source === service.stack && !service.one_off_of,
+  }),
   (error) => tell(error.message));
 
 export const scale = ({ name, count: copies }) => open(Form, {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Stops, starts or restarts a stack one service at a time, like `conclave stop` and `conclave restart`.
+// Stops, starts or restarts a stack, like `conclave stop` and `conclave restart`.
 import { change, read, servicePath, useOnce } from '../lib/api.js';
+import { deploy } from '../lib/deployments.js';
 import { html } from '../lib/html.js';
 import { Loaded } from './basics.js';
 import { Form, open } from './dialog.js';
@@ -8,7 +9,8 @@ import { Form, open } from './dialog.js';
 /**
  * A Service of catalog.proto, as far as these actions need it.
  * @typedef {{name: string, revision: number, status: string, stopped: boolean, job: boolean, stack?: string,
- *   one_off_of?: string, depends_on?: {service: string}[]}} Member
+ *   version: number, global?: boolean, one_off_of?: string, depends_on?: {service: string}[]}} Member
+ * @typedef {{members: Member[], submits: boolean}} Plan
  * @typedef {{verb: string, route: string, progress: string, text: string, applies: (member: Member) => boolean}} Action
  */
 
@@ -56,9 +58,31 @@ async function sendAll({ route }, members, dryRun) {
 }
 
 /**
+ * An intent lists dependencies first, also for a stop. The leader changes the revision of a global service when it
+ * scales it, so that service is identified by its version.
+ * @type {(action: Action, members: Member[]) => object[]}
+ */
+const intentServices = ({ route }, members) => dependenciesFirst(members).map((one) => ({
+  name: one.name,
+  if_revision: one.revision,
+  ...(one.global && { if_version: one.version }),
+  ...(route === 'stop' ? { stop: true } : { action: 'restart', pull: true }),
+}));
+
+/**
+ * Below feature level 6, the page sends each request itself.
+ * @type {(action: Action, stack: string, plan: Plan) => Promise<unknown>}
+ */
+async function perform(action, stack, { members, submits }) {
+  if (submits) return deploy({ source: stack, services: intentServices(action, members) });
+  await sendAll(action, members, true);
+  return sendAll(action, members, false);
+}
+
+/**
  * Reads all services, because the screen shows only one page of them. The dry runs check the permissions for each
  * service before the first one is changed.
- * @type {(action: Action, stack: string, role: string) => Promise<Member[]>}
+ * @type {(action: Action, stack: string, role: string) => Promise<Plan>}
  */
 async function plan(action, stack, role) {
   const { services, left_out: more } = await read('services', { source: stack, role });
@@ -66,21 +90,22 @@ async function plan(action, stack, role) {
   const members = affected(action, dependenciesFirst(services));
   if (action.route === 'stop') members.reverse();
   await sendAll(action, members, true);
-  return members;
+  const first = members.length ? await read(servicePath(members[0].name), { limit: 1 }) : {};
+  return { members, submits: Boolean(first.runs_deployments) };
 }
 
-/** @type {(members: Member[]) => unknown} */
-const memberList = (members) => html`<p>Services: ${members.map((one) => one.name).join(', ') || 'none'}</p>`;
+/** @type {(plan: Plan) => unknown} */
+const memberList = ({ members }) => html`<p>Services: ${members.map((one) => one.name).join(', ') || 'none'}</p>`;
 
 /** @type {(props: {action: Action, stack: string, role: string}) => unknown} */
 function ActionForm({ action, stack, role }) {
-  /** @type {{data?: Member[]}} */
+  /** @type {{data?: Plan}} */
   const planned = useOnce(() => plan(action, stack, role));
-  const members = planned.data ?? [];
+  const { data } = planned;
   return html`
     <${Form} title="${action.verb} stack ${stack}" verb=${action.verb} text=${action.text}
-      danger=${action.route === 'stop'} done="${stack} is ${action.progress}." disabled=${!members.length}
-      act=${() => sendAll(action, members, true).then(() => sendAll(action, members, false))}>
+      danger=${action.route === 'stop'} done="${stack} is ${action.progress}." disabled=${!data?.members.length}
+      act=${() => data && perform(action, stack, data)}>
       <${Loaded} from=${planned}>${memberList}<//>
     <//>`;
 }

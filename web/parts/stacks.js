@@ -9,7 +9,8 @@ import { Badge, Card, PAGE_ROWS, Table, toneOf } from './basics.js';
 /**
  * A Stack of catalog.proto.
  * @typedef {{name: string, role: string, services: number, count: number, ready: number, status: string,
- *   trouble: boolean, reason: string, unconfirmed?: number, volumes?: string[], public_ports?: string[]}} Stack
+ *   trouble: boolean, reason: string, unconfirmed?: number, volumes?: string[], public_ports?: string[],
+ *   phase?: string}} Stack
  */
 
 /** @type {(names?: string[]) => string} */
@@ -20,7 +21,8 @@ export const STACK_COLUMNS = {
   Stack: (one) => html`
     <a class="name" href=${stackLink(one.name, one.role)}>${one.name}</a>${one.role !== '*' && ` (${one.role})`}`,
   State: (one) => html`
-    <${Badge} word=${one.status} tone=${one.trouble && toneOf(one.status) !== 'bad' ? 'warn' : undefined} />`,
+    <${Badge} word=${one.status} tone=${one.trouble && toneOf(one.status) !== 'bad' ? 'warn' : undefined} />
+    ${one.phase && html`<span class="dim"> phase: ${one.phase}</span>`}`,
   Services: (one) => number(one.services),
   Ready: (one) => `${number(one.ready)} of ${number(one.count)}`
     + (one.unconfirmed ? ` (${number(one.unconfirmed)} unconfirmed)` : ''),

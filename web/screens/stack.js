@@ -3,7 +3,7 @@
 import { stackPath, useRead } from '../lib/api.js';
 import { html } from '../lib/html.js';
 import { serviceLink, stackLink } from '../lib/route.js';
-import { Badge, Card, Empty, Loaded, pageQuery, Pager, Table, Title } from '../parts/basics.js';
+import { Badge, Card, Empty, Loaded, Notice, pageQuery, Pager, Table, Title } from '../parts/basics.js';
 import { Logs } from '../parts/logs.js';
 import { RemovedNotice, RevisionCard, rollBack } from '../parts/revisions.js';
 import { SecretCard } from '../parts/secrets.js';
@@ -20,7 +20,7 @@ import { Ready, Reason, troubleTone } from './services.js';
  * @typedef {{name: string, role: string, stack?: string, stack_service: string, status: string, trouble: boolean,
  *   reason: string, global?: boolean, volumes?: string[], public_ports?: string[], depends_on?: Awaited[],
  *   virtual_address?: string, networks?: string[], framework: string, urls?: string[], image?: string,
- *   digest?: string}} Member
+ *   digest?: string, stack_phase?: string}} Member
  * @typedef {{service: string, task?: string}} Copy
  */
 
@@ -107,12 +107,14 @@ export function Stack({ id, role }) {
   /** @type {{data?: import('../parts/revisions.js').History}} */
   const revisions = useRead(roles.length < 2 && `${stackPath(id)}/history`, { role: own });
   const history = revisions.data;
+  const phase = members.find((one) => one.stack_phase)?.stack_phase;
   if (roles.length > 1) return html`<${Choice} id=${id} roles=${roles} />`;
   return html`
     <${Title} kind="Stack" text=${own && own !== '*' ? `${id} (${own})` : id}>
       ${history?.rollback_to && html`<button onClick=${() => rollBack(history)}>Roll back</button>`}
       <${StackActions} stack=${id} role=${own} members=${members} />
     <//>
+    ${phase && html`<${Notice} tone="busy">A deployment is in progress (phase: ${phase}).<//>`}
     <${RemovedNotice} history=${history} />
     <${MemberCard} title="Sites" members=${members.filter((one) => one.urls?.length)} columns=${SITES} />
     <${Card} title="Services"><${Loaded} from=${answer}>${Members}<//><//>
