@@ -11,7 +11,8 @@ from typing import Any
 Json = dict[str, Any]
 
 COMMENT = re.compile(r"//[^\n]*|/\*.*?\*/", re.S)
-STATEMENT = re.compile(r"\s*([^;{}]*?)\s*([;{}])")
+STATEMENT = re.compile(r'\s*((?:"[^"]*"|[^;{}"])*?)\s*([;{}])')
+DOCUMENT = '[default = "{}"]'  # A string field with this default also accepts an object.
 FIELD = re.compile(r"(?:(required|optional|repeated) +)?(?:map<\w+, *([\w.]+)>|([\w.]+)) +(\w+) *= *\d+(?:\s*\[.*\])?")
 UINT32: Json = {"type": "integer", "format": "int64", "minimum": 0, "maximum": 2**32 - 1}
 UINT64: Json = {"type": "integer", "format": "uint64", "minimum": 0}
@@ -29,6 +30,7 @@ SCALARS: dict[str, Json] = {
     "fixed32": UINT32,
     "uint64": UINT64,
     "fixed64": UINT64,
+    DOCUMENT: {"oneOf": [{"type": "object", "additionalProperties": True}, {"type": "string"}]},
     "google.protobuf.Struct": {"type": "object", "additionalProperties": True},
     "google.protobuf.Value": {},
 }
@@ -76,6 +78,7 @@ class Schemas:
                     self._enums[scope].append(name)
                 case _, ";" if field := FIELD.fullmatch(text):
                     label, map_value, type_name, name = field.groups()
+                    type_name = DOCUMENT if text.endswith(DOCUMENT) else type_name
                     self._messages[scope].append(Field(name, map_value or type_name, "map" if map_value else label))
                 case _:
                     raise ValueError(f"unsupported protobuf syntax in {scope}: {text}")

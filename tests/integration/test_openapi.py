@@ -146,6 +146,13 @@ def create_services(api, cluster):
     api("abortDeployment", {"ticket": ticket}, name="shop")
     api("rollBackStack", {}, name="shop")
     api("getStackHistory", name="shop")
+    services = [{"name": "shop-db", "definition": changed}]
+    number = api("submitDeployment", {"source": "shop", "services": services})["number"]
+    assert api.wait("getDeployment", lambda deployment: deployment["finished"], number=number)["switched"]
+    services = [{"name": "new", "definition": "command: id"}]
+    number = api("submitDeployment", {"more": True, "services": services})["number"]
+    api("cancelDeployment", {}, number=number)
+    assert api("getDeployment", number=number)["failed_phase"] == "staging"
     api.wait("listPrometheusTargets", bool)
     api("putSecret", {"text": "value", "kind": "config"}, name="settings")
     api("getSecret", name="settings")
