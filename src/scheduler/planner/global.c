@@ -35,6 +35,17 @@ bool slot_is_spare(const struct state *state, const struct slot *slot) {
 
 /* ---- steps ---- */
 
+/* Whether an earlier slot has a copy on the same machine, which happens only if the service was not global before. */
+static bool is_duplicate(const struct state *state, const struct slot *slot, const struct agent *agent) {
+    if (service_copies_on(state_service(state, slot->service), agent->number) < 2) return false;
+    for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task)) {
+        const struct slot *other = task->in_slot ? state_slot_of_task(state, task->number) : NULL;
+        if (!other || other->service != slot->service || slot_position(other) >= slot_position(slot)) continue;
+        if (task->number == other->task ? !other->stop_ms : task->number == other->old_task) return true;
+    }
+    return false;
+}
+
 enum step global_step(const struct planner *p, const struct service_note *note, const struct slot *slot,
                       enum step due) {
     const struct state *state = p->view.state;
@@ -45,6 +56,7 @@ enum step global_step(const struct planner *p, const struct service_note *note, 
         const struct agent *agent = state_agent(state, copy->agent);
         if (!agent->keep_copies || placement_unmet(state_version(state, service->version), agent)) return STEP_vacate;
     }
+    if (slot_may_vacate(state, slot) && is_duplicate(state, slot, state_agent(state, copy->agent))) return STEP_vacate;
     bool starts = due == STEP_launch || (due == STEP_begin && !copy);
     return starts && (copy || !bits_has(&note->census.allowed, slot->number)) ? STEP_none : due;
 }
@@ -111,6 +123,12 @@ static bool pass_go_on(struct planner *p, struct census_pass *pass, const struct
     return true;
 }
 
+/* A failed change to `global` must restore all former copies, so their slots stay until the update is over. */
+static bool may_return_to_replicas(const struct state *state, const struct service *service) {
+    const struct version *previous = state_version(state, service->previous);
+    return previous && !previous->parsed->global;
+}
+
 uint64_t census_take(struct planner *p, struct service_note *note, const struct service *service, uint32_t *count) {
     struct census *census = &note->census;
     if (!service_is_global(p->view.state, service) || service->stopped) return UINT64_MAX;
@@ -120,6 +138,7 @@ uint64_t census_take(struct planner *p, struct service_note *note, const struct 
     for (unsigned n = 0; n < PASS_ITEMS; n += weight, p->work -= 2 * (int64_t)weight) {
         if (pass_go_on(p, &census->pass, service)) continue;
         *count = pass_end(p, census, service);
+        if (*count < service->count && may_return_to_replicas(p->view.state, service)) *count = service->count;
         bits_add_all(&note->changed, &census->allowed);
         if (note->changed.count) (void)bits_add(&p->due, note->number);
         return census->next_ms;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/planner/global.h"
 #include "scheduler/planner/groups.h"
 #include "scheduler/planner/sharing.h"
 #include "scheduler/state/backups/backups.h"
@@ -143,9 +144,17 @@ static struct placement encryption_obstacle(const struct state *state, const Con
     return (struct placement){MISFIT_UNENCRYPTED, "without the wireguard kernel module or wireguard-go"};
 }
 
+/* A service that becomes global still starts copies of its old version. Two of those on one machine would make the
+ * service grow beyond its machines, and leave no machine for a copy of the new version. */
+static uint32_t copies_per_machine_max(const struct state *state, const struct version *version) {
+    const struct service *service = state_service(state, version->service);
+    bool is_in_use = service && version->slots > 0;
+    return is_in_use && service_is_global(state, service) ? 1 : version->policy.max_per_machine;
+}
+
 struct placement placement_beside(const struct state *state, const struct version *version, const struct agent *agent,
                                   int more) {
-    uint32_t most = version->policy.max_per_machine;
+    uint32_t most = copies_per_machine_max(state, version);
     const struct obstacle obstacle = volumes_obstacle(state, version, agent);
     const char *missing = ability_missing(version->parsed, *version->digest, agent);
     if (!missing && !(agent->capabilities & CAPABILITY_KEEPS_FILES) && version_has_kept_files(state, version))

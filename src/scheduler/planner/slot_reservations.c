@@ -5,6 +5,7 @@
  * A reservation follows from the slot's record, and is set as the command is applied that ends the copy. So the pool
  * never sees those resources as free, and every master has the reservations. A slot that writes a volume has
  * pinned_slots_subtract. */
+#include "scheduler/planner/global.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/weight.h"
@@ -67,7 +68,10 @@ static const struct agent *reservation_agent(const struct planner *p, const stru
     if (state_version(state, slot->version)->policy.writes && state_keeps_volumes(state) && !service->job) return NULL;
     uint32_t kept = pool_slot_agent(p->view.pool, slot->number);
     const struct agent *agent = state_agent(state, kept ? kept : slot_end(state, slot, 0)->agent);
-    return agent && agent->status == AGENT_ACTIVE && !agent_drains(agent) ? agent : NULL;
+    if (!agent || agent->status != AGENT_ACTIVE || agent_drains(agent)) return NULL;
+    /* A spare slot of a global service must not block the replacement of the copy that the machine has kept. */
+    bool is_idle = !slot->task && !slot->replace_ms;
+    return is_idle && service_is_global(state, service) && service_copies_on(service, agent->number) ? NULL : agent;
 }
 
 /* Displaced copies end one by one, and nobody else may take what they leave. Only the leader has this reservation. */
