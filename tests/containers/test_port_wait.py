@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""service_healthy on a dependency without a health check."""
+"""Waits for the port of a service without a health check: by its dependents, and in its updates."""
 
+import base64
 import json
+import re
 
 import pytest
 import releases
@@ -163,3 +165,26 @@ def test_the_wait_ends_with_a_note_and_does_not_recur(bed, never_listening):
     assert "to listen on port" not in bed.text("compose", *flags, "start")
     db, web = (bed.copies(f"deaf-{name}")[0] for name in ("db", "web"))
     assert db["unopened_port"] == 8000 and web["started_wall_ms"] < db["started_wall_ms"] + 30000
+
+
+def early_switches(bed, service):
+    """The steps in the log with which copies of the service took over before the end of their monitor time."""
+    steps, first, last = [], 1, bed.get("status")["commit"]
+    while first <= last:
+        for entry in bed.get(f"log?from={first}&count=100")["entries"]:
+            data, first = base64.b64decode(entry["data"]), entry["index"] + 1
+            steps += re.findall(re.escape(service).encode() + rb".{4,12}?(switch(?:_worker)?)", data, re.DOTALL)
+    return [step.decode() for step in steps]
+
+
+def test_a_later_copy_of_an_update_takes_over_early_only_on_evidence(bed):
+    """It has its own agent, because the shared one spends its time for port checks on copies that never listen."""
+    worker = IDLE | {"image": "IMAGE", "deploy": {"replicas": 2}}
+    server = worker | {"command": ["sh", "-c", "sleep 0.5; exec httpd -f -p 8000 -h /www"], "x-drain": "0s"}
+    services = {"worker": worker, "exposed": server | {"expose": [8000]}, "hidden": server}
+    with Testbed(bed.where.parent / "pace", images=True) as own:
+        for version in "1", "2":
+            changed = {name: keys | {"environment": {"V": version}} for name, keys in services.items()}
+            own.up("pace", {"services": changed})
+        switches = {name: early_switches(own, f"pace-{name}") for name in services}
+    assert switches == {"worker": ["switch_worker"], "exposed": ["switch"], "hidden": []}

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Where the copies of a stack go: one on each machine for a global service, and all to one machine for a volume. */
+ * Where the copies of a stack go: one on each machine for a global service, and all to one machine for a volume.
+ * Also when they take over during an update, which depends on what their agents report. */
 #include "../lib/cmocka_all.h"
 
 #include <stdio.h>
 
 #include "planner_rig.h"
 #include "scheduler/planner/global.h"
+#include "scheduler/state/networks.h"
+#include "scheduler/state/services/port_report.h"
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/volumes/volumes.h"
 
@@ -160,6 +163,286 @@ static void volumes_that_one_service_joins_are_made_on_one_machine(void **unused
     assert_int_equal(state_volume_count(rig.w.state), 2);
 }
 
+/* Slots that are added during the update start in the old version. Among machines with equally few copies that stay,
+ * they prefer by load, so the machine of the old copy is tried both as the busiest and as the idlest one. */
+static void one_copy_becomes_global_whenever_its_old_copy_ends(void **unused) {
+    for (unsigned variant = 0; variant < 2 * 13; variant++) {
+        char id[MAKE_AGENT_ID], json[300];
+        tear_down(unused);
+        rig_open(&rig, 2, machine);
+        put("g", 1, SPEC("'command':'v1'"), 500);
+        const struct task *old = state_task(rig.w.state, service_slot_last(service("g"))->task);
+        (void)snprintf(json, sizeof json,
+                       "{'command':'v1','resources':'cpus:2;mem:2000','constraints':['node.id == %s']}",
+                       make_agent_id(1 + variant % 2, id));
+        put("load", 1, json, 500);
+        rig.deaf = old->number;
+        put("g", 1, GLOBAL("'command':'v2'"), variant / 2 * RIG_TICK_MS);
+        rig.deaf = 0;
+        if (old->kill_wanted) rig_report(&rig, old, TASK_KILLED);
+        rig_run(&rig, 5000);
+        assert_int_equal(service("g")->count, 2);
+        assert_string_equal(spread("g"), "11");
+        assert_int_equal(service("g")->phase, SERVICE_STEADY);
+    }
+}
+
+/* Only the machine of the old copy accepts tasks at first. */
+static void a_service_that_becomes_global_starts_no_second_copy_on_a_machine(void **unused) {
+    (void)unused;
+    rig.full = 3;
+    rig.silent = 2;
+    put("g", 1, SPEC("'command':'v1'"), 500);
+    put("g", 1, GLOBAL("'command':'v2'"), 1000);
+    assert_int_equal(service_copies_on(service("g"), 1), 1);
+    rig.full = rig.silent = 0;
+    rig_run(&rig, 5000);
+    assert_string_equal(spread("g"), "111");
+    assert_int_equal(service("g")->count, 3);
+}
+
+/* The copies of the first machine end in either order, and the first attempt fails. */
+static void a_service_with_more_copies_than_machines_becomes_global(void **unused) {
+    for (int first_ends_last = 0; first_ends_last <= 1; first_ends_last++) {
+        tear_down(unused);
+        set_up(unused);
+        put("g", 7, SPEC("'command':'v1'"), 500);
+        put("g", 7, GLOBAL("'command':'exit'"), 5000);
+        assert_int_equal(service("g")->phase, SERVICE_STEADY);
+        assert_int_equal(service("g")->counts.serving, 7);
+        const struct slot *first = service_slot_after(service("g"), NULL), *slow = first;
+        uint32_t agent = state_task(rig.w.state, first->task)->agent;
+        while (!first_ends_last && (slow == first || state_task(rig.w.state, slow->task)->agent != agent))
+            slow = service_slot_after(service("g"), slow);
+        const struct task *slow_copy = state_task(rig.w.state, slow->task);
+        rig.deaf = slow_copy->number;
+        put("g", 7, GLOBAL("'command':'v2'"), 1000);
+        rig_report(&rig, slow_copy, TASK_KILLED);
+        rig_run(&rig, 5000);
+        assert_string_equal(spread("g"), "111");
+        assert_int_equal(service("g")->phase, SERVICE_STEADY);
+        for (agent = 1; agent <= 3; agent++)
+            assert_int_equal(service_copies_on(service("g"), agent), 1);
+        put("g", service("g")->count, GLOBAL("'command':'v3'"), 5000);
+        assert_string_equal(spread("g"), "111");
+    }
+}
+
+/* ---- the pace of an update ---- */
+
+#define COPIES             6
+#define MONITOR_MS         5000
+#define DRAIN_MS           3000
+#define SLACK_MS           2500 /* for the ticks between the steps of six copies */
+#define APP(command, more) "{'stack':'s','stack_service':'app','command':'" command "'" more "}"
+#define DRAINS             ",'drain_ms':3000"
+#define CHECKED            DRAINS ",'health':{'command':'true'}"
+#define NO_REPORT          PORT_FACTS
+
+static enum port_fact reported_fact; /* by the agent of each copy that runs */
+static uint64_t reported_task;
+static unsigned running_max;
+
+static void fact_report(const struct task *task, enum port_fact fact) {
+    Mesos__V1__Label label = MESOS__V1__LABEL__INIT, *list[] = {&label};
+    Mesos__V1__Labels labels = MESOS__V1__LABELS__INIT;
+    Mesos__V1__TaskID id = MESOS__V1__TASK_ID__INIT;
+    Mesos__V1__TaskStatus status = MESOS__V1__TASK_STATUS__INIT;
+    Conclave__Log__LaunchId launch = CONCLAVE__LOG__LAUNCH_ID__INIT;
+    uint8_t uuid[16] = {97}, packed[256];
+    store_u64(uuid + 8, rig.commands);
+    label.key = (char *)(fact == NO_REPORT ? "other" : port_fact_label(fact));
+    label.value = (char *)"1";
+    labels.labels = list;
+    labels.n_labels = 1;
+    id.value = task->id;
+    status.task_id = &id;
+    status.state = MESOS__V1__TASK_STATE__TASK_RUNNING;
+    status.labels = &labels;
+    launch.index = task->launch.index;
+    launch.n = task->launch.n;
+    launch.k = task->launch.k;
+    const ProtobufCBinaryData bytes = {protobuf_c_message_pack(&status.base, packed), packed};
+    (void)RIG_DO(&rig, task_report, .agent = task->agent,
+                 .framework_id = state_framework(rig.w.state, task->framework)->id, .task_id = task->id,
+                 .launch = &launch, .state = TASK_RUNNING, .latest_state = TASK_RUNNING, .uuid = {sizeof uuid, uuid},
+                 .status = bytes, .has_healthy = true, .healthy = true);
+}
+
+/* Lets one tick pass, in which each new copy passes its health check and is reported with `reported_fact`. */
+static void tick(void) {
+    rig_run(&rig, RIG_TICK_MS);
+    for (const struct task *task;
+         (task = state_task_next(rig.w.state, reported_task)) && task->state != TASK_STAGING;) {
+        reported_task = task->number;
+        if (task->state == TASK_RUNNING) fact_report(task, reported_fact);
+    }
+}
+
+static void running_note(struct rig *unused) {
+    (void)unused;
+    struct state_counts counts;
+    state_counts(rig.w.state, &counts);
+    if (counts.tasks_live > running_max) running_max = (unsigned)counts.tasks_live;
+}
+
+static const struct slot *app_slot(unsigned position) {
+    const struct slot *slot = service_slot_after(service("app"), NULL);
+    while (--position > 0)
+        slot = service_slot_after(service("app"), slot);
+    return slot;
+}
+
+static unsigned app_listed(const char *command) {
+    unsigned count = 0;
+    for (const struct slot *slot = NULL; (slot = service_slot_after(service("app"), slot));) {
+        const struct task *copy = slot_endpoint(rig.w.state, slot);
+        uint64_t version = copy && copy->number == slot->old_task ? slot->old_version : slot->version;
+        count += copy && !strcmp(state_version(rig.w.state, version)->parsed->command, command);
+    }
+    return count;
+}
+
+static void update_begin(const char *from, enum port_fact old_fact, const char *to, enum port_fact new_fact) {
+    reported_task = running_max = 0;
+    reported_fact = old_fact;
+    put("app", COPIES, from, 0);
+    for (unsigned i = 0; i < 10; i++)
+        tick();
+    assert_int_equal(app_listed("v1"), COPIES);
+    reported_fact = new_fact;
+    rig.watch = running_note;
+    put("app", COPIES, to, 0);
+}
+
+static void tick_until_ready(unsigned position) {
+    for (uint64_t end_ms = rig.now_ms + 60000;
+         app_slot(position)->version != service("app")->version || !app_slot(position)->ready_ms;) {
+        assert_true(rig.now_ms < end_ms);
+        tick();
+    }
+}
+
+/* Runs the update to its end, and checks what must hold at any pace. Returns when the last new copy was ready. */
+static uint64_t update_finish(void) {
+    uint64_t begun_ms = rig.now_ms;
+    while (service("app")->phase == SERVICE_UPDATING) {
+        assert_true(rig.now_ms < begun_ms + 60000);
+        tick();
+        assert_int_equal(app_listed("v1") + app_listed("v2"), COPIES);
+        if (rig.now_ms < begun_ms + MONITOR_MS) assert_int_equal(app_listed("v2"), 0);
+    }
+    assert_int_equal(app_listed("v2"), COPIES);
+    assert_int_equal(running_max, COPIES + 1);
+    assert_true(rig.now_ms >= app_slot(COPIES)->ready_ms + MONITOR_MS);
+    return app_slot(COPIES)->ready_ms - begun_ms;
+}
+
+static void assert_takes(uint64_t least_ms) {
+    assert_in_range(update_finish(), least_ms, least_ms + SLACK_MS);
+}
+
+static void rig_reopen(void) {
+    tear_down(NULL);
+    set_up(NULL);
+}
+
+static void later_copies_take_over_once_they_are_known_to_serve(void **unused) {
+    (void)unused;
+    for (int forgetful = 0; forgetful <= 1; forgetful++) {
+        rig_reopen();
+        rig.forgetful = forgetful;
+        update_begin(APP("v1", CHECKED), NO_REPORT, APP("v2", CHECKED), NO_REPORT);
+        assert_takes(MONITOR_MS + (COPIES - 1) * DRAIN_MS);
+    }
+    rig_reopen();
+    update_begin(APP("v1", DRAINS), PORT_OPENED, APP("v2", DRAINS), PORT_OPENED);
+    assert_takes(MONITOR_MS + (COPIES - 1) * DRAIN_MS);
+}
+
+static void a_copy_that_may_still_be_starting_gets_its_whole_monitor_time(void **unused) {
+    (void)unused;
+    static const enum port_fact facts[][2] = {
+        {NO_REPORT, NO_REPORT}, {NO_REPORT, PORT_NONE}, {PORT_NONE, NO_REPORT}, {PORT_OPENED, PORT_UNOPENED}};
+    for (size_t i = 0; i < sizeof facts / sizeof *facts; i++) {
+        rig_reopen();
+        update_begin(APP("v1", DRAINS), facts[i][0], APP("v2", DRAINS), facts[i][1]);
+        assert_takes((COPIES - 1) * (MONITOR_MS + DRAIN_MS));
+    }
+    rig_reopen();
+    update_begin(APP("v1", CHECKED), NO_REPORT, APP("v2", CHECKED), PORT_AWAITED);
+    assert_takes((COPIES - 1) * (MONITOR_MS + DRAIN_MS));
+}
+
+static void a_worker_is_drained_only_if_its_file_asks_for_that(void **unused) {
+    (void)unused;
+    for (uint32_t number = 1; number <= 3; number++)
+        (void)RIG_DO(&rig, agent_inventory, .agent = number, .capabilities = CAPABILITY_JOINS_NETWORKS,
+                     .registered = state_agent(rig.w.state, number)->registered);
+    update_begin(APP("v1", ",'networks':['n']"), PORT_NONE, APP("v2", ",'networks':['n']"), PORT_NONE);
+    assert_takes(MONITOR_MS + DRAIN_MS);
+    rig_reopen();
+    update_begin(APP("v1", DRAINS), PORT_NONE, APP("v2", DRAINS), PORT_NONE);
+    assert_takes(MONITOR_MS + (COPIES - 1) * DRAIN_MS);
+}
+
+static void an_explicit_update_config_keeps_its_pace(void **unused) {
+    (void)unused;
+    static const char *const specs[] = {APP("v2", CHECKED ",'update':{'monitor_ms':5000}"),
+                                        APP("v2", CHECKED ",'update':{'parallelism':1}"),
+                                        APP("v2", CHECKED ",'update':{'failure_action':'pause'}")};
+    for (size_t i = 0; i < sizeof specs / sizeof *specs; i++) {
+        rig_reopen();
+        update_begin(APP("v1", CHECKED), NO_REPORT, specs[i], NO_REPORT);
+        assert_takes((COPIES - 1) * (MONITOR_MS + DRAIN_MS));
+    }
+}
+
+static void an_earlier_feature_level_keeps_its_pace(void **unused) {
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    config.has_level = true;
+    config.level = EARLY_SWITCH_LEVEL - 1;
+    tear_down(unused);
+    rig_open_with(&rig, make_leader_seeded(1, WORLD_CLUSTER, &config), 3, machine);
+    update_begin(APP("v1", CHECKED), NO_REPORT, APP("v2", CHECKED), NO_REPORT);
+    assert_takes((COPIES - 1) * (MONITOR_MS + DRAIN_MS));
+}
+
+/* Each copy crashes at the end of its monitor time, when the next slot has begun or nothing is left to replace. */
+static void a_late_crash_of_any_copy_rolls_the_update_back(void **unused) {
+    (void)unused;
+    for (unsigned position = 2; position <= COPIES; position++) {
+        rig_reopen();
+        update_begin(APP("v1", CHECKED), NO_REPORT, APP("v2", CHECKED), NO_REPORT);
+        tick_until_ready(position);
+        while (rig.now_ms + RIG_TICK_MS < app_slot(position)->ready_ms + MONITOR_MS)
+            tick();
+        assert_int_equal(app_slot(position)->old_task, 0);
+        assert_true(position == COPIES || app_slot(position + 1)->replace_ms);
+        rig_report(&rig, state_task(rig.w.state, app_slot(position)->task), TASK_FAILED);
+        assert_int_equal(service("app")->phase, SERVICE_ROLLING_BACK);
+        for (uint64_t end_ms = rig.now_ms + 60000; service("app")->phase != SERVICE_STEADY; tick()) {
+            assert_true(rig.now_ms < end_ms);
+            assert_in_range(app_listed("v1") + app_listed("v2"), COPIES - 1, COPIES);
+        }
+        assert_int_equal(app_listed("v1"), COPIES);
+        assert_int_equal(running_max, COPIES + 1);
+    }
+}
+
+static void a_monitored_copy_that_becomes_unhealthy_holds_the_update_up(void **unused) {
+    (void)unused;
+    update_begin(APP("v1", CHECKED), NO_REPORT, APP("v2", CHECKED), NO_REPORT);
+    tick_until_ready(3);
+    const struct task *monitored = state_task(rig.w.state, app_slot(2)->task);
+    rig_health(&rig, monitored, false);
+    for (uint64_t end_ms = rig.now_ms + 20000; rig.now_ms < end_ms;)
+        tick();
+    assert_int_equal(app_listed("v1"), COPIES - 3);
+    rig_health(&rig, monitored, true);
+    tick_until_ready(COPIES);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void) {
@@ -171,6 +454,16 @@ int main(void) {
         TEST(copies_that_end_do_not_make_a_global_service_grow),
         TEST(all_copies_go_to_a_shared_volume_and_those_with_their_own_spread),
         TEST(volumes_that_one_service_joins_are_made_on_one_machine),
+        TEST(one_copy_becomes_global_whenever_its_old_copy_ends),
+        TEST(a_service_that_becomes_global_starts_no_second_copy_on_a_machine),
+        TEST(a_service_with_more_copies_than_machines_becomes_global),
+        TEST(later_copies_take_over_once_they_are_known_to_serve),
+        TEST(a_copy_that_may_still_be_starting_gets_its_whole_monitor_time),
+        TEST(a_worker_is_drained_only_if_its_file_asks_for_that),
+        TEST(an_explicit_update_config_keeps_its_pace),
+        TEST(an_earlier_feature_level_keeps_its_pace),
+        TEST(a_late_crash_of_any_copy_rolls_the_update_back),
+        TEST(a_monitored_copy_that_becomes_unhealthy_holds_the_update_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

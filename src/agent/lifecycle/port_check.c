@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/common/preparer.h"
+#include "agent/host/task_sockets.h"
 #include "agent/lifecycle/runner.h"
 #include "agent/store/container_dir.h"
 #include "agent/task/tcp_listeners.h"
@@ -50,9 +51,11 @@ void port_check_begin(struct instance *task, int work_fd) {
     struct task_listening *check = &task->listening;
     if (check->exposure != EXPOSED_UNREAD || !task->path) return;
     uint16_t first = check->exposed[0] ? check->exposed[0] : image_ports_read(task, work_fd).numbers[0];
-    if (container_dir_has(work_fd, task->path, PREPARER_CHECK)) first = 0;
+    bool has_check = container_dir_has(work_fd, task->path, PREPARER_CHECK);
+    if (has_check) first = 0;
     check->exposure = first ? EXPOSED_WATCHED : EXPOSED_IGNORED;
     check->report.numbers[PORT_UNOPENED] = first;
+    check->report.numbers[PORT_NONE] = !has_check && !check->exposed[0] && !check->routed[0];
 }
 
 struct port_report port_check_report(const struct instance *task, uint32_t state) {
@@ -109,17 +112,32 @@ static bool exposed_check(struct instance *task, int work_fd, uint64_t now_ms) {
     if (check->exposure != EXPOSED_WATCHED || now_ms < check->exposed_next_ms) return false;
     const struct image_ports image = image_ports_read(task, work_fd);
     struct tcp_listeners listeners = {0};
-    bool is_open = !listeners_read(task, &listeners);
-    for (size_t i = 0; i < ROUTED_PORTS_MAX && check->exposed[i]; i++)
-        is_open |= tcp_listeners_have(&listeners, check->exposed[i], false);
-    for (size_t i = 0; i < image.count; i++)
-        is_open |= tcp_listeners_have(&listeners, image.numbers[i], false);
+    bool known = listeners_read(task, &listeners);
+    uint16_t opened = 0;
+    for (size_t i = 0; !opened && i < ROUTED_PORTS_MAX && check->exposed[i]; i++)
+        if (tcp_listeners_have(&listeners, check->exposed[i], false)) opened = check->exposed[i];
+    for (size_t i = 0; !opened && i < image.count; i++)
+        if (tcp_listeners_have(&listeners, image.numbers[i], false)) opened = image.numbers[i];
     /* Reading the socket table is expensive, so the interval grows with the age of the copy. */
     uint64_t age_ms = now_ms > task->workload.up_ms ? now_ms - task->workload.up_ms : 0;
     check->exposed_next_ms = now_ms + (age_ms < EXPOSED_EAGER_MS ? EAGER_RECHECK_MS + age_ms / 16 : OPEN_RECHECK_MS);
-    if (!is_open) return true;
+    if (known && !opened) return true;
     check->exposure = EXPOSED_IGNORED;
-    check->report.numbers[PORT_UNOPENED] = 0;
+    check->report.numbers[PORT_UNOPENED] = check->report.numbers[PORT_NONE] = 0;
+    check->report.numbers[PORT_OPENED] = opened;
+    check->unreported = true;
+    return true;
+}
+
+/* Servers open their sockets early, so the interval grows with the age of the copy. */
+static bool sockets_check(struct instance *task, uint64_t now_ms) {
+    struct task_listening *check = &task->listening;
+    if (!check->report.numbers[PORT_NONE] || now_ms < check->next_ms) return false;
+    uint64_t interval_ms = now_ms > task->workload.up_ms ? (now_ms - task->workload.up_ms) / 8 : 0;
+    check->next_ms = now_ms + (interval_ms < OPEN_RECHECK_MS ? interval_ms : OPEN_RECHECK_MS);
+    pid_t shim = runner_shim_pid(task);
+    if (shim && task_sockets_examine(shim) != SOCKETS_MAY_LISTEN) return true;
+    check->report.numbers[PORT_NONE] = 0;
     check->unreported = true;
     return true;
 }
@@ -128,7 +146,8 @@ static bool routed_check(struct instance *task, int work_fd, uint64_t now_ms) {
     struct task_listening *check = &task->listening;
     if (!check->routed[0] || now_ms < check->next_ms) return false;
     struct tcp_listeners listeners = {0};
-    struct port_report report = {.numbers[PORT_UNOPENED] = check->report.numbers[PORT_UNOPENED]};
+    struct port_report report = {.numbers[PORT_UNOPENED] = check->report.numbers[PORT_UNOPENED],
+                                 .numbers[PORT_OPENED] = check->report.numbers[PORT_OPENED]};
     bool known = listeners_read(task, &listeners);
     uint16_t closed = 0;
     for (size_t i = 0; known && !closed && i < ROUTED_PORTS_MAX; i++)
@@ -149,5 +168,6 @@ bool port_check_run(struct instance *task, int work_fd, uint64_t now_ms) {
     if (task->workload.state != WORKLOAD_RUNNING || task->workload.kill != KILL_NONE) return false;
     if (!runner_watches(task)) return false; /* Its command has exited, and a restart may follow. */
     bool ran = exposed_check(task, work_fd, now_ms);
+    ran |= sockets_check(task, now_ms);
     return routed_check(task, work_fd, now_ms) || ran;
 }

@@ -7,7 +7,8 @@
 #include "agent/store/task_table.h"
 
 void port_check_init(struct instance *task, const uint32_t *ports, size_t count);
-/* Also reports PORT_UNOPENED, for these ports and those of the image, unless the image has a health check. */
+/* Also reports PORT_UNOPENED and PORT_OPENED for these ports and those of the image, and PORT_NONE, unless the image
+ * has a health check. */
 void port_check_expose(struct instance *task, const uint32_t *ports, size_t count);
 /* Call this before TASK_RUNNING is reported, so that the first report already covers the image's ports. */
 void port_check_begin(struct instance *task, int work_fd);

@@ -280,6 +280,11 @@ void displacement_propose(struct planner *p, const struct displacement *plan, co
 bool takes_standby_room(struct planner *p, const struct version *version, const struct agent *agent, uint32_t planned);
 void standby_needs_clear(struct planner *p);
 
+/* early_switch.c */
+/* Returns STEP_switch, STEP_switch_worker or STEP_none for a slot that passes slot_may_switch. The result changes only
+ * with a report about one of its copies. */
+enum step early_switch_step(const struct state *state, const struct slot *slot);
+
 /* global.c */
 /* Goes on counting, and sets *count at the end. Returns when it has to be called again; UINT64_MAX: never. */
 uint64_t census_take(struct planner *p, struct service_note *note, const struct service *service, uint32_t *count);

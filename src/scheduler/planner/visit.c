@@ -265,6 +265,7 @@ static enum step slot_plan(struct visit *v, const struct slot *slot) {
     enum step due = slot_step(v->state, slot, v->planner->now.cluster_ms);
     if (due != STEP_retire && slot_is_held(v->state, slot)) return due;
     if (due == STEP_launch && slot_is_withheld(v->state, slot)) return STEP_none;
+    if (due == STEP_none && slot_may_switch(v->state, slot)) return early_switch_step(v->state, slot);
     silence_note(v, slot);
     /* A lock may become free without a change of the slot. */
     v->polls |= !slot->task && slot->result == SLOT_OPEN && slot_locked(v->state, slot, v->planner->now.cluster_ms);

@@ -53,7 +53,7 @@ static void copies_exchange(struct slot *slot, uint64_t task, uint64_t version) 
     slot->task = task;
     slot->version = version;
     slot->ready_ms = slot->stop_ms = slot->spent_ms = 0;
-    slot->unhealthy = false;
+    slot->unhealthy = slot->switched = false;
     failures_forget(slot);
 }
 
@@ -123,6 +123,11 @@ static void slot_step_take(struct apply *a, const struct service *service, struc
     case STEP_withdraw:
     case STEP_make_room:
         copy_leave(a, slot->old_task, slot->old_version, true, &slot->old_stop_ms);
+        break;
+    case STEP_switch:
+    case STEP_switch_worker:
+        copy_leave(a, slot->old_task, slot->old_version, step == STEP_switch, &slot->old_stop_ms);
+        slot->switched = true;
         break;
     case STEP_finish:
         slot_finish(a, slot);
@@ -207,6 +212,8 @@ static bool slot_step_apply(struct apply *a, const struct service *service, cons
     if (due == STEP_launch)
         due = phase_old_serves(slot_phase(found)) && slot_may_stop_first(a->state, found) ? STEP_make_room : STEP_none;
     if (!strcmp(asked->what, step_name(STEP_vacate)) && slot_may_vacate(a->state, found)) due = STEP_vacate;
+    if (due == STEP_none && slot_may_switch(a->state, found))
+        due = strcmp(asked->what, step_name(STEP_switch_worker)) ? STEP_switch : STEP_switch_worker;
     if (due == STEP_none || strcmp(step_name(due), asked->what) != 0) return false;
     struct slot *slot = slot_change(a->state, found->number);
     slot_step_take(a, service, slot, due);

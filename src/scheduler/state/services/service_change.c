@@ -49,6 +49,7 @@ void slot_counts_add(struct slot_counts *counts, const struct slot *slot, int by
     if (slot->unhealthy || slot->recovering) counts->ailing += by;
     if (slot->move_for) counts->moving += by;
     if (slot->position) counts->displaced += by;
+    if (slot->switched && !slot->old_task && slot->ready_ms && !slot->stop_ms) counts->monitored += by;
     if (stalled) *(slot->move_for ? &counts->stalled_moves : &counts->stalled) += by;
 }
 
@@ -203,6 +204,7 @@ void slot_changed(struct state *state, struct slot *slot) {
         slot->ready_ms = slot_time(state->cluster_ms);
     if (!slot->replace_ms) slot->move_for = 0;
     if (!slot->move_for) slot->room_for = 0;
+    if (!slot->replace_ms || !slot->task) slot->switched = false;
     if (slot->lost_task && !slot_lost_serves(state, slot)) slot->lost_task = slot->lost_version = 0;
     if (state_config(state)->level >= 2) health_follow(state, slot);
     slot_count(state, slot, 1);

@@ -94,6 +94,7 @@ static const char *slot_fault(const struct state *state, const struct service *s
     if (slot->task && version_held(state_version(state, slot->version))) return "a copy has started out of order";
     if ((slot->checked && !slot->task) || (slot->old_checked && !slot->old_task)) return "the readiness of a slot";
     if (slot->move_for ? !replaces : slot->room_for != 0) return "the move of a slot";
+    if (slot->switched && (!replaces || !slot->task || slot->move_for)) return "the early switch of a slot";
     return tasks_fault(state, service, slot);
 }
 

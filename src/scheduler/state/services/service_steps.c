@@ -60,13 +60,16 @@ bool service_keeps_versions(const struct state *state, const struct service *ser
     return service->phase == SERVICE_PAUSED || version_held(state_version(state, service->version));
 }
 
-/* A move may wait for a machine for ever, so it holds up no update. */
+/* A move may wait for a machine for ever, so it holds up no update. A slot whose new copy is only being monitored has
+ * neither a copy too many nor one too few. It takes a turn again if that copy becomes unhealthy. */
 uint32_t service_turns_taken(const struct service *service) {
-    return service->replacing - (service->phase == SERVICE_STEADY ? 0 : service->counts.moving);
+    uint32_t moving = service->phase == SERVICE_STEADY ? 0 : service->counts.moving;
+    return service->replacing - moving - service->counts.monitored;
 }
 
 bool service_rolled_out(const struct state *state, const struct service *service) {
-    return is_rolling(service) && service_turns_taken(service) == 0 && all_slots_updated(state, service);
+    return is_rolling(service) && service_turns_taken(service) == 0 && service->counts.monitored == 0 &&
+           all_slots_updated(state, service);
 }
 
 /* Whether one more copy may leave a drained machine without the turn of a replacement. One that stops first does so
@@ -375,6 +378,16 @@ bool slot_may_vacate(const struct state *state, const struct slot *slot) {
     return state_version(state, service->version)->parsed->global && !slot->replace_ms && !slot->stop_ms &&
            lives_on(&(struct look){.state = state}, slot->task) && !copy_unreachable(state, slot->task) &&
            state_agent(state, state_task(state, slot->task)->agent)->status == AGENT_ACTIVE;
+}
+
+/* Any key of `update_config` keeps the pace that it had in earlier releases. */
+bool slot_may_switch(const struct state *state, const struct slot *slot) {
+    const struct service *service = state_service(state, slot->service);
+    const struct look l = {.state = state, .service = service, .slot = slot};
+    if (state_config(state)->level < EARLY_SWITCH_LEVEL) return false;
+    if (service->phase != SERVICE_UPDATING || !service->proven) return false;
+    if (slot_phase(slot) != SLOT_BOTH_SERVE || slot->move_for || slot->version != service->version) return false;
+    return !state_version(state, slot->version)->parsed->update && !stops_first(&l);
 }
 
 /* A restore stops the slot's tasks, and suspends everything else, including the deadline of an update. */

@@ -11,6 +11,8 @@
  * WITHDRAW comes before LAUNCH if the order is stop-first, or if the new copy fits only in the old one's place.
  * From feature level 2 on, a copy that writes a volume stops first too, and stays with that volume (homes.h).
  * MOVE takes the place of BEGIN where a drain would otherwise wait for other slots. Moves have turns of their own.
+ * From level 6 on, SWITCH may take the place of WITHDRAW once the first copy of an update has passed. It does not wait
+ * for `monitor`, and the next slot begins when the old copy has ended. FINISH still waits, so a crash fails the update.
  * slot_phase.h draws the phases between these steps.
  * The delay before a restart is not computed here: restart_decide in apply_copy.c sets it when a copy ends. */
 #ifndef CONCLAVE_SCHEDULER_STATE_SERVICES_SERVICE_STEPS_H
@@ -18,6 +20,7 @@
 
 #include "scheduler/state/services/services.h"
 
+#define EARLY_SWITCH_LEVEL 6
 #define SERVICE_STEP_SLOTS 200      /* the most slots that one command changes, makes or drops */
 #define ONE_OFF_KEPT_MS    10000    /* a one-off job is removed this long after its end, unless its client does that */
 #define ONE_OFF_WAIT_MS    300000   /* and after this long if it has found no machine */
@@ -52,7 +55,10 @@
     X(forget)   /* it was removed and nothing of it is left, so its record goes */                                     \
     /* of a slot, never due: the results of a pre-pull */                                                              \
     X(resolve)     /* a pre-pull has found the digest of its version (builds.h) */                                     \
-    X(pull_failed) /* the image of its next copy cannot be pulled, so the update fails */
+    X(pull_failed) /* the image of its next copy cannot be pulled, so the update fails */                              \
+    /* of a slot, never due: the leader has evidence that the new copy can take over (slot_may_switch) */              \
+    X(switch)        /* the old copy leaves discovery before the end of `monitor` */                                   \
+    X(switch_worker) /* the same, without a `drain` time, because the old copy has no clients */
 
 enum step {
 #define STEP_ENUM(name) STEP_##name,
@@ -66,6 +72,8 @@ enum step service_step(const struct state *state, const struct service *service,
 
 /* Whether apply takes STEP_vacate although it is not due. Only the planner judges the machines of a global service. */
 bool slot_may_vacate(const struct state *state, const struct slot *slot);
+/* Whether apply takes STEP_switch and STEP_switch_worker. Only the planner judges whether the new copy can serve. */
+bool slot_may_switch(const struct state *state, const struct slot *slot);
 
 /* A step becomes due by a change of the records, by time, or because the service lets its next slot go on. These
  * functions tell the last two, so that the planner need not ask again and again. UINT64_MAX: at no time. */

@@ -113,6 +113,7 @@ struct service {
         uint32_t moving;                 /* of `replacing`: with `move_for` */
         uint32_t stalled, stalled_moves; /* of the others, and of those: a new copy has failed, and none is ready */
         uint32_t displaced;              /* with a `position` */
+        uint32_t monitored;              /* of `replacing`: `switched`, and only the ready new copy is left */
     } counts;
     struct service_before before;
     /* private */
@@ -204,8 +205,9 @@ struct version {
     X(331, old_checked, FLAG)                                                                                          \
     X(400, lost_task, U64) /* the unreachable copy that `task` replaces, while it is listed: silence.h */              \
     X(401, lost_version, U64)                                                                                          \
-    X(422, position, U64) /* among the slots of its service, if that is not `index`: positions.h */                    \
-    X(810, room_for, U64) /* the slot for which its move makes room (displaced.h); 0: none */
+    X(422, position, U64)   /* among the slots of its service, if that is not `index`: positions.h */                  \
+    X(810, room_for, U64)   /* the slot for which its move makes room (displaced.h); 0: none */                        \
+    X(1500, switched, FLAG) /* its new copy took over before the end of `monitor`: slot_may_switch */
 
 struct slot {
     SLOT_RECORD(RECORD_FIELD_MEMBER)
@@ -269,7 +271,7 @@ bool slot_wanted(const struct service *service, const struct slot *slot);
 /* Whether the copies of a stopped service serve until STEP_retire, so that the planner can end a stack in reverse. */
 bool service_ends_in_order(const struct state *state, const struct service *service);
 /* Returns the one copy of the slot to which clients are sent, or NULL. A new copy takes the place of the old one when
- * it has been healthy for the time of `monitor`. A slot that was scaled away serves until STEP_retire. */
+ * that is withdrawn (service_steps.h). A slot that was scaled away serves until STEP_retire. */
 const struct task *slot_endpoint(const struct state *state, const struct slot *slot);
 /* Whether the slot's copy, or its old one, is unreachable and served when it was last heard of. */
 bool slot_copy_served(const struct state *state, const struct slot *slot, bool old);

@@ -11,7 +11,7 @@
  *
  *                            no new copy --launch--> the new copy starts, is ready, or leaves
  *   the old copy serves      OLD_ALONE               NEW_STARTS <--> BOTH_SERVE --discard--> NEW_LEAVES
- *     | withdraw, make_room
+ *     | withdraw, make_room, switch, switch_worker
  *   the old copy leaves      OLD_LEAVES              HANDED_OVER
  *     | it ends
  *   there is no old copy     GAP                     NEW_ALONE
@@ -31,7 +31,7 @@ enum slot_phase {
 
     SLOT_OLD_ALONE,
     SLOT_NEW_STARTS,
-    SLOT_BOTH_SERVE, /* Clients stay with the old copy until the new one has been ready for `monitor`. */
+    SLOT_BOTH_SERVE, /* Clients stay with the old copy until it is withdrawn. */
     SLOT_NEW_LEAVES,
     SLOT_OLD_LEAVES,
     SLOT_HANDED_OVER,
