@@ -1,7 +1,7 @@
 add_library(conclave_command_make STATIC ../lib/command_make.c ../lib/command_random.c ../lib/service_random.c
   ../lib/maintenance_random.c ../lib/volume_random.c ../lib/role_random.c ../lib/network_random.c
   ../lib/secret_random.c ../lib/stack_random.c ../lib/stock_random.c ../lib/stock_draw.c ../lib/batch_random.c
-  ../lib/point_random.c ../lib/backup_random.c ../lib/drill_random.c)
+  ../lib/point_random.c ../lib/backup_random.c ../lib/drill_random.c ../lib/deployment_random.c)
 target_link_libraries(conclave_command_make PUBLIC conclave_core)
 target_include_directories(conclave_command_make PUBLIC ../lib)
 add_library(conclave_state_world STATIC ../lib/state_world.c ../lib/planner_rig.c ../lib/pool_oracle.c ../lib/pool_players.c

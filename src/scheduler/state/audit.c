@@ -70,6 +70,9 @@ void audit_note(const struct apply *a, const struct command *command) {
     for (size_t i = 0; all && i < all->n_edits; i++)
         detail_add(detail, all->edits[i]->what == CONCLAVE__LOG__SERVICE_EDIT__WHAT__REMOVE ? "removed" : "name",
                    all->edits[i]->name);
+    const Conclave__Log__Deployment *deployment = all && all->n_puts ? all->puts[0]->deployment : NULL;
+    for (size_t i = 0; deployment && i < deployment->n_removes; i++)
+        detail_add(detail, "removed", deployment->removes[i]);
     if (all && all->n_puts) detail_add(detail, "source", all->puts[0]->source);
     const Conclave__Log__RoleSet *set = command->message->role_set;
     for (size_t i = 0; set && i < set->n_roles; i++)

@@ -13,6 +13,9 @@
 
 /* A full state must still accept a deployment that adds nothing to it, such as one that scales a service down. */
 #define UNCOUNTED_PART_BYTES (4u << 20)
+#define PARTS_MAX            4096 /* A lookup of one deployment's parts passes those of the others. */
+
+#define TOO_MANY "Too many deployments are in progress: try again when some have finished"
 
 static const char *user_of(const struct apply *a) {
     const char *user = a->outcome->command->message->principal;
@@ -55,11 +58,31 @@ static void ended_deployments_drop(struct state *state) {
     }
 }
 
+/* Role quotas apply only at the switch, so staged definitions get a share of the state for each user instead. */
+static enum outcome_code parts_check(struct apply *a, uint64_t added) {
+    const struct state *state = a->state;
+    const struct deployment_part *part;
+    uint64_t own_count = 1, own_bytes = added, bytes = added;
+    for (uint64_t number = 0; (part = slab_next(&state->deployment_parts, number, &number)); number++) {
+        bool is_own = !strcmp(state_deployment(state, part->deployment)->user, user_of(a));
+        bytes += part->definitions.len;
+        own_bytes += is_own ? part->definitions.len : 0;
+        own_count += is_own;
+    }
+    if (slab_count(&state->deployment_parts) >= PARTS_MAX || (*user_of(a) && own_count > PARTS_MAX / 4))
+        return apply_refuse(a, TOO_MANY);
+    if (*user_of(a) && own_bytes > UNCOUNTED_PART_BYTES && own_bytes > state->config.state_bytes / 4)
+        return apply_refuse(a, "Your deployments in progress take a quarter of state_bytes: wait until some have "
+                               "finished, or raise it (conclave config set)");
+    const char *full =
+        bytes > UNCOUNTED_PART_BYTES ? growth_refusal(state, NULL, bounds_count(RECORD_DEPLOYMENT_PART, added)) : NULL;
+    return full ? apply_refuse(a, "%s", full) : OUTCOME_OK;
+}
+
 /* One user gets a quarter of the limits. Without users, everything belongs to the user "". */
 static enum outcome_code limits_check(struct apply *a, const Conclave__Log__DeploymentSubmit *c, uint64_t added) {
     const struct state *state = a->state;
-    const struct deployment_part *part;
-    uint64_t own_count = !c->has_number, own_bytes = added, bytes = added, part_bytes = c->definitions.len;
+    uint64_t own_count = !c->has_number, own_bytes = added, bytes = added;
     for (const struct deployment_record *d = NULL; (d = state_deployment_next(state, d ? d->number : 0));) {
         bool is_own = deployment_is_active(d) && !strcmp(d->user, user_of(a));
         bytes += deployment_is_active(d) ? deployment_bytes(d) : 0;
@@ -69,13 +92,8 @@ static enum outcome_code limits_check(struct apply *a, const Conclave__Log__Depl
     bool exceeds_share = own_count > DEPLOYMENTS_OF_USER_MAX || own_bytes > DEPLOYMENTS_BYTES_MAX / 4;
     if (state->deployments_active + !c->has_number > DEPLOYMENTS_ACTIVE_MAX || bytes > DEPLOYMENTS_BYTES_MAX ||
         (*user_of(a) && exceeds_share))
-        return apply_refuse(a, "Too many deployments are in progress: try again when some have finished");
-    for (uint64_t number = 0; (part = slab_next(&state->deployment_parts, number, &number)); number++)
-        part_bytes += part->definitions.len;
-    const char *full = c->definitions.len && part_bytes > UNCOUNTED_PART_BYTES
-                           ? growth_refusal(state, NULL, bounds_count(RECORD_DEPLOYMENT_PART, c->definitions.len))
-                           : NULL;
-    return full ? apply_refuse(a, "%s", full) : OUTCOME_OK;
+        return apply_refuse(a, TOO_MANY);
+    return c->definitions.len ? parts_check(a, c->definitions.len) : OUTCOME_OK;
 }
 
 static enum outcome_code submit_check(struct apply *a, const Conclave__Log__DeploymentSubmit *c) {

@@ -83,8 +83,11 @@ static void staged_secrets_drop(struct state *state, const struct deployment_rec
 void deployment_phase_enter(struct state *state, struct deployment_record *d, enum deployment_phase phase) {
     CHECK(deployment_is_active(d) && phase >= d->phase);
     if (d->phase <= DEPLOY_SWITCHING && phase > DEPLOY_SWITCHING) {
-        for (const struct deployment_part *part; (part = deployment_part_next(state, d->number, 0));)
-            record_drop(state, RECORD_DEPLOYMENT_PART, part->number);
+        const struct deployment_part *part;
+        for (uint64_t number = 0; (part = deployment_part_next(state, d->number, number));) {
+            number = part->number;
+            record_drop(state, RECORD_DEPLOYMENT_PART, number);
+        }
         if (d->failed_phase) staged_secrets_drop(state, d);
     }
     d->phase = phase;
