@@ -100,6 +100,10 @@ own-file     200 POST   stacks/victim-stack/rollback {"to": 1, "dry_run": true}
 own-inside   409 POST   stacks/victim-stack/abort {"ticket": 0}
 own-inside   409 DELETE stacks/victim-stack/history
 runner       200 POST   deployments
+inside       200 POST   deployments/submit {"services": [{"name": "victim-web"}]}
+inside       200 POST   deployments/submit {"more": true, "services": [{"name": "staged", "definition": {"command": "true", "x-role": "private"}}]}
+own-by-name  200 GET    deployments/$deployment
+own-inside   200 POST   deployments/$deployment/cancel {}
 operate      404 POST   mounts/accept?agent=none&path=/none
 inside       404 GET    volumes/archive?role=private&name=v&agent=none
 inside       404 POST   volumes/archive?role=private&name=v&agent=none&load=1

@@ -78,6 +78,10 @@ class Matrix:
         status, _, text = request(c.at(self.leader, c.admin), "PUT", "/conclave/v1/services/victim-idle?role=private&source=victim-stack",
                                   json.dumps(idle), {"Content-Type": "application/json"})
         assert status == 200, text
+        status, _, text = request(c.at(self.leader, *self.callers["owner"]), "POST", "/conclave/v1/deployments/submit",
+                                  json.dumps({"services": [{"name": "victim-web"}]}), {"Content-Type": "application/json"})
+        assert status == 200, text
+        deployment = json.loads(text)["number"]
         self.owner = self._subscribe()
         running = self.owner.run("victim-task", "echo victim; sleep 900")
         self.agent_id = running["agent_id"]["value"]
@@ -86,7 +90,7 @@ class Matrix:
         measured = c.at(c.agents[0], c.admin)
         wait_until("the service is measured", 60, lambda: b"victim-web" in request(measured, "GET", "/metrics")[2], 0.2)
         self.values = {"framework": self.owner.id, "user": ME, "id": '{"value": "none"}', "bytes": base64.b64encode(b"J" * 16).decode(),
-                       "digits": "0" * 64,
+                       "digits": "0" * 64, "deployment": deployment,
                        "sandbox": f"/frameworks/{self.owner.id}/executors/victim-task/runs/latest", "directory": directory,
                        "agent": self.agent_id,
                        "container": json.dumps(running["container_status"]["container_id"]),

@@ -3,6 +3,7 @@
 #ifndef CONCLAVE_TESTS_FUZZ_WIRE_TYPES_H
 #define CONCLAVE_TESTS_FUZZ_WIRE_TYPES_H
 
+#include "conclave/deployments.pb-c.h"
 #include "conclave/networks.pb-c.h"
 #include "conclave/secrets.pb-c.h"
 #include "mesos/v1/agent.pb-c.h"
@@ -30,6 +31,8 @@ static inline const ProtobufCMessageDescriptor *fuzz_wire_type(uint8_t choice) {
         return &conclave__secrets__key_note__descriptor;
     case '9':
         return &conclave__secrets__put__descriptor;
+    case 'd':
+        return &conclave__deployments__intent__descriptor;
     default:
         return &mesos__v1__scheduler__call__descriptor;
     }

@@ -155,7 +155,7 @@ def schema_lines(read) -> set:
     lines = set()
     for name in read(""):
         nesting = []
-        text = re.sub(r"//.*", "", read(name))
+        text = re.sub(r'//.*|"[^"\n]*"', "", read(name))
         for opened, label, kind, field, number, closed in re.findall(
                 r"(?:message|enum|oneof) (\w+) *\{|(?:(required|optional|repeated) )?(map<[^>]+>|[\w.]+) +(\w+) *= *(\d+)|(\})", text):
             if opened:
@@ -219,6 +219,9 @@ class Probes:
             accept = "recover accept-loss --data-dir DIR"
             self.all[f"exit {accept} :", f"json {accept} :"] = lambda: self.command(accept)
             self.route_add("master", "POST", "backups/recovery/start", "{}")
+            self.all[route_subject("master", "POST", "deployments/submit", ""),
+                     route_subject("master", "GET", "deployments/DEPLOYMENT", ""),
+                     route_subject("master", "POST", "deployments/DEPLOYMENT/cancel", "")] = self.deployment
 
     def level_3_add(self) -> None:
         level = surface_level_3
@@ -256,6 +259,15 @@ class Probes:
         self.all[(*(f"{kind} volume {verb} litter " for kind in ("exit", "json") for verb in ("rm", "restore")),
                   "http master DELETE /conclave/v1/restore-points/")] = self.trash
         self.all["exit backup disable ", "json backup disable ", "http master DELETE /conclave/v1/backups/target "] = self.backups_off
+
+    def deployment(self) -> set:
+        """It is canceled while it is staged, so it changes nothing that other probes see."""
+        intent = json.dumps({"source": "staged", "more": True, "services": [{"name": "staged", "definition": {"command": "true"}}]})
+        lines = self.route("master", "POST", "deployments/submit", '{"services": [{"name": "web"}]}')
+        started = request(self.host("master"), "POST", "/conclave/v1/deployments/submit", intent, timeout=30)[2]
+        self.ids["DEPLOYMENT"] = str(json.loads(started)["number"])
+        lines |= self.route("master", "POST", "deployments/DEPLOYMENT/cancel", "{}")
+        return lines | self.route("master", "GET", "deployments/DEPLOYMENT")
 
     def protected_stack(self) -> set:
         """x-backup is not part of a service, so it comes back from another route."""

@@ -58,7 +58,8 @@ static void every_kind_of_command_has_a_subject(void **state) {
     const ProtobufCMessageDescriptor *schema = &conclave__log__command__descriptor;
     unsigned kinds = 0;
     for (const ProtobufCFieldDescriptor *f = schema->fields; f < schema->fields + schema->n_fields; f++) {
-        if (f->type != PROTOBUF_C_TYPE_MESSAGE || f->descriptor == &conclave__log__idempotency__descriptor) continue;
+        bool is_envelope = !strcmp(f->name, "idempotency") || !strcmp(f->name, "step");
+        if (f->type != PROTOBUF_C_TYPE_MESSAGE || is_envelope) continue;
         kinds++;
         if (!*subject_of(f, false) || !*subject_of(f, true))
             fail_msg("%s has no subject: give it a row in src/cli/log/parts.c", f->name);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "backup_random.h"
+#include "deployment_random.h"
 #include "drill_random.h"
 #include "base/rng.h"
 #include "batch_random.h"
@@ -156,6 +157,7 @@ static void job_fields_set(struct state *state) {
     struct revision *revision = record_put(state, RECORD_REVISION, ++state->revision_last);
     job->stale = revision->data_restored = true;
     job->copied_bytes = 1;
+    ((struct deployment_record *)record_put(state, RECORD_DEPLOYMENT, ++state->deployment_last))->job = 1;
     bytes_set(&job->skipped_machines, (const uint8_t[16]){1}, 16);
 }
 
@@ -272,6 +274,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     histories_meet(point_random, met);
     histories_meet(backup_random, met);
     histories_meet(drill_random, met);
+    histories_meet(deployment_random, met);
     assert_all_met(met);
     world_close(&w);
 }

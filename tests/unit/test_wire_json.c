@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "conclave/deployments.pb-c.h"
 #include "mesos/v1/master.pb-c.h"
 #include "mesos/v1/scheduler.pb-c.h"
 #include "wire/json.h"
@@ -387,8 +388,32 @@ static void what_people_type_must_be_known(void **state) {
     arena_done(&arena);
 }
 
+static void only_a_document_field_accepts_an_object(void **state) {
+    (void)state;
+    static const char *const cases[][2] = {
+        {"{\"definition\": {\"a\":[1,{\"b\":\"}\"}]} ,\"name\":\"web\"}", "{\"a\":[1,{\"b\":\"}\"}]}"},
+        {"{\"definition\":\"a: 1\",\"name\":\"web\"}", "a: 1"}};
+    static const char *const refused[][2] = {{"{\"name\":{}}", "name"},
+                                             {"{\"name\":\"web\",\"definition\":[]}", "definition"},
+                                             {"{\"name\":\"web\",\"definition\":{\"a\":}}", "definition"},
+                                             {"{\"name\":\"web\",\"definition\":{\"a\":1", "definition"}};
+    const ProtobufCMessageDescriptor *type = &conclave__deployments__service__descriptor;
+    struct arena arena;
+    ProtobufCMessage *m = NULL;
+    arena_init(&arena, ARENA_MAX);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        assert_int_equal(json_parse_exact(type, (const uint8_t *)cases[i][0], strlen(cases[i][0]), &arena, &m, NULL),
+                         0);
+        assert_string_equal(((Conclave__Deployments__Service *)m)->definition, cases[i][1]);
+    }
+    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
+        assert_refused_bytes(type, refused[i][0], strlen(refused[i][0]), ERR_PARSE, refused[i][1]);
+    arena_done(&arena);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_a_document_field_accepts_an_object),
         cmocka_unit_test(what_people_type_must_be_known),
         cmocka_unit_test(null_unsets_whatever_was_there),
         cmocka_unit_test(the_last_of_repeated_keys_wins),
