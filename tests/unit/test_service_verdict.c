@@ -122,26 +122,28 @@ static void each_command_has_its_own_conditions(void **state) {
         deployment_rules_completed(),                 /* service_completed_successfully */
         deployment_rules_revision(false, true, 5000), /* a revision */
         deployment_rules_revision(true, true, 5000),  /* an atomic revision */
+        deployment_rules_restored(true),              /* a server in a backup test */
+        deployment_rules_restored(false),             /* a setup step there */
     };
     static const struct {
         const char *verdicts, *name; /* one symbol for each of the rules */
         struct copy_facts copy;
     } rows[] = {
-        {".......", "waiting", {0, 0, 0}},
-        {".+.....", "running", {COPY_IS_RUNNING, 0, 0}},
-        {"+++..~~", "just ready", {READY, 0, 999}},
-        {"+++..+~", "ready for 1 s", {READY, 0, 1000}},
-        {"+++..++", "monitored", {READY, 0, 5000}},
-        {"+++..~~", "just ready after failures", {READY, 5, 2999}},
-        {"+++..+~", "ready after failures", {READY, 5, 14999}},
-        {"++...++", "worker", {COPY_HAS_ENDED | COPY_IS_RESTING, 0, 0}},
-        {".....++", "spare", {COPY_IS_SPARE, 0, 0}},
-        {".+F....", "one failure", {COPY_HAS_ENDED, 1, 0}},
-        {".+FF...", "four failures", {COPY_HAS_ENDED, 4, 0}},
-        {".+FF.FF", "five failures", {COPY_HAS_ENDED, 5, 0}},
-        {".FFFF..", "no image", {COPY_HAS_ENDED | COPY_NEVER_STARTED, 1, 0}},
-        {"++FF.+F", "finished", {ENDED | COPY_HAS_FINISHED, 0, 0}},
-        {"F+FFFFF", "failed", {ENDED | COPY_HAS_FAILED, 0, 0}},
+        {".........", "waiting", {0, 0, 0}},
+        {".+.......", "running", {COPY_IS_RUNNING, 0, 0}},
+        {"+++..~~~~", "just ready", {READY, 0, 999}},
+        {"+++..+~~~", "ready for 1 s", {READY, 0, 1000}},
+        {"+++..++++", "monitored", {READY, 0, 5000}},
+        {"+++..~~~~", "just ready after failures", {READY, 5, 2999}},
+        {"+++..+~++", "ready after failures", {READY, 5, 14999}},
+        {"++...++F.", "worker", {COPY_HAS_ENDED | COPY_IS_RESTING, 0, 0}},
+        {".....++..", "spare", {COPY_IS_SPARE, 0, 0}},
+        {".+F......", "one failure", {COPY_HAS_ENDED, 1, 0}},
+        {".+FF.....", "four failures", {COPY_HAS_ENDED, 4, 0}},
+        {".+FF.FF..", "five failures", {COPY_HAS_ENDED, 5, 0}},
+        {".FFFF....", "no image", {COPY_HAS_ENDED | COPY_NEVER_STARTED, 1, 0}},
+        {"++FF.+FF+", "finished", {ENDED | COPY_HAS_FINISHED, 0, 0}},
+        {"F+FFFFFFF", "failed", {ENDED | COPY_HAS_FAILED, 0, 0}},
     };
     (void)state;
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++)

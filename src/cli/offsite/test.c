@@ -7,8 +7,7 @@
 #include "base/rng.h"
 #include "cli/image/words.h"
 #include "cli/offsite/status_client.h"
-#include "cli/offsite/test_stack.h"
-#include "cli/service/logs.h"
+#include "cli/offsite/test_run.h"
 #include "cli/service/points/client.h"
 #include "cli/service/stack_client.h"
 #include "cli/service/stack_roles.h"
@@ -16,7 +15,6 @@
 #include "services/spec/backup_test.h"
 
 #define POLL_MS         200
-#define STABLE_MS       3000 /* a service without a health check is ready before it has opened its data */
 #define WAIT_DEFAULT_MS 300000
 #define LEASE_MS        60000 /* If the command is killed, the leader removes the stack after this time. */
 #define RENEW_MS        10000
@@ -164,62 +162,20 @@ static int volumes_restore(struct test *t) {
     return 0;
 }
 
-static int services_start(struct test *t) {
-    struct service_change *changes = array_new(t, t->stack.count, sizeof *changes);
-    uint64_t *versions = array_new(t, t->stack.count, sizeof *versions);
-    bool together;
-    for (size_t i = 0; i < t->stack.count; i++)
-        changes[i] = (struct service_change){CHANGE_PUT, .put = &t->stack.services[i].put, .source = t->stack.name};
-    return service_send_all(&t->client, changes, t->stack.count, versions, &together);
+static void lease_renew(void *ctx) {
+    struct test *t = ctx;
+    if (clock_mono_ms() >= t->renewed_ms + RENEW_MS) (void)lease_set(t, LEASE_MS); /* A failure is retried. */
 }
 
-/* Returns 0 if the service is healthy, 1 if it may still become so, or an error. */
-static int service_judge(struct test *t, const struct test_service *service, const ServiceView *view, bool is_overdue) {
-    struct service_client *c = &t->client;
-    if (!view) return err_set(&c->err, ERR_IO, "%s was removed during the test", service->put.name);
-    const ServiceRow *row = view->services[0];
-    bool has_failed = view->n_copies && !strcmp(view->copies[0]->status, "failed");
-    bool has_finished = !strcmp(row->status, "finished");
-    if (row->ready || (has_finished && !strcmp(service->original->status, "finished"))) return 0;
-    if (!is_overdue && !has_finished && !has_failed) return 1;
-    service_last_output(c, row, row->reason_task, stderr);
-    return err_set(&c->err, ERR_IO, "%s did not become healthy on the restored data: %s", service->original->name,
-                   *row->reason ? row->reason : row->status);
-}
-
-/* Returns the number of services that are not healthy yet, or an error. */
-static int services_poll(struct test *t, bool is_overdue) {
-    int pending = 0;
-    for (size_t i = 0; i < t->stack.count; i++) {
-        ServiceView *view = NULL;
-        struct arena arena;
-        arena_init(&arena, CLIENT_ANSWER_MAX);
-        int rc = service_look(&t->client, t->stack.services[i].put.name, &arena, &view);
-        if (rc == 0) rc = service_judge(t, &t->stack.services[i], view, is_overdue);
-        arena_done(&arena);
-        if (rc < 0) return rc;
-        pending += rc;
-    }
-    return pending;
-}
-
-static int services_await(struct test *t) {
-    const uint64_t begun_ms = clock_mono_ms();
-    for (uint64_t healthy_ms = begun_ms; clock_mono_ms() - healthy_ms < STABLE_MS;) {
-        interrupt_sleep_ms(POLL_MS);
-        if (interrupted()) return EXIT_INTERRUPTED;
-        if (clock_mono_ms() >= t->renewed_ms + RENEW_MS) (void)lease_set(t, LEASE_MS); /* A failure is retried. */
-        int pending = services_poll(t, clock_mono_ms() - begun_ms >= t->wait_ms);
-        if (pending < 0) return pending;
-        if (pending) healthy_ms = clock_mono_ms();
-    }
-    for (size_t i = 0; i < t->stack.count; i++) {
+static int services_test(struct test *t) {
+    int rc = test_stack_run(&t->client, &t->stack, lease_renew, t);
+    for (size_t i = 0; rc == 0 && i < t->stack.count; i++) {
         const struct test_service *service = &t->stack.services[i];
         const Conclave__Services__Health *check = service->put.spec->health;
         service_say(&t->client, "%s: %s", service->original->name,
                     check && !check->of_image ? "healthy" : "running (the file defines no health check)");
     }
-    return 0;
+    return rc;
 }
 
 /* ---- cleanup ---- */
@@ -281,6 +237,8 @@ static int run(struct test *t) {
     const uint64_t begun_ms = clock_mono_ms();
     int rc = services_read(t);
     if (rc == 0) rc = backups_find(t);
+    t->stack.wait_ms = t->wait_ms;
+    t->stack.leader_judges = t->client.submits;
     if (rc == 0) rc = test_stack_isolate(&t->stack, &t->client.err);
     if (rc) return rc;
     interrupt_catch();
@@ -289,8 +247,7 @@ static int run(struct test *t) {
     if (rc) return rc;
     stack_report("testing in the temporary stack %s", t->stack.name);
     rc = volumes_restore(t);
-    if (rc == 0 && t->stack.count) rc = services_start(t);
-    if (rc == 0 && t->stack.count) rc = services_await(t);
+    if (rc == 0 && t->stack.count) rc = services_test(t);
     rc = interrupted() ? EXIT_INTERRUPTED : result_report(t, rc == 0, clock_mono_ms() - begun_ms);
     interrupt_clear();
     return cleanup(t) && rc == 0 ? 1 : rc;

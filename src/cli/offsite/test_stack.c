@@ -117,6 +117,16 @@ static void scheduling_isolate(const struct test_stack *stack, Spec *spec) {
     spec->drain_ms = spec->stop_grace_ms = 0;
 }
 
+/* The leader fails the test if a service that is always to be restarted exits, even with status 0. */
+static void verdict_prepare(const struct test_stack *stack, const struct test_service *service) {
+    Spec *spec = service->put.spec;
+    if (strcmp(service->original->status, "finished") != 0) spec->restart->condition = (char *)"any";
+    spec->update = ARENA_MESSAGE(stack->arena, Conclave__Services__Rollout, CONCLAVE__SERVICES__ROLLOUT__INIT);
+    CHECK(spec->update);
+    spec->update->has_deadline_ms = true;
+    spec->update->deadline_ms = stack->wait_ms;
+}
+
 int test_stack_isolate(struct test_stack *stack, struct err *err) {
     size_t kept = 0;
     for (size_t i = 0; i < stack->count; i++) {
@@ -138,6 +148,7 @@ int test_stack_isolate(struct test_stack *stack, struct err *err) {
         ports_isolate(stack, spec);
         network_isolate(stack, spec);
         scheduling_isolate(stack, spec);
+        if (stack->leader_judges) verdict_prepare(stack, &stack->services[i]);
     }
     return 0;
 }

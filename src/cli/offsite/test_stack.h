@@ -16,6 +16,8 @@ struct test_stack {
     const char *original, *name;
     struct test_service *services;
     size_t count;
+    uint64_t wait_ms;   /* for the services to become healthy */
+    bool leader_judges; /* from feature level 6 on */
     struct arena *arena;
 };
 

@@ -13,6 +13,7 @@
 #include "scheduler/state/volumes/replicas.h"
 #include "scheduler/state/services/sticky.h"
 #include "scheduler/state/services/unchecked.h"
+#include "services/spec/backup_test.h"
 #include "services/spec/exposed_ports.h"
 #include "wire/health/services.h"
 
@@ -108,8 +109,11 @@ static struct copy_facts slot_facts(const struct review *r, const struct service
 
 /* Returns whether every copy has stayed up for long enough, or has done its work. */
 static bool copies_review(struct review *r, const struct service *s, const struct version *wanted) {
-    const struct deployment_rules rules = deployment_rules_revision(
-        r->revision->atomic, ingress_is_public(&wanted->ingress), wanted->policy.update.monitor_ms);
+    const bool is_test = is_backup_test_stack(s->source);
+    const struct deployment_rules rules =
+        is_test ? deployment_rules_restored(wanted->policy.restart.condition == RESTART_ANY)
+                : deployment_rules_revision(r->revision->atomic, ingress_is_public(&wanted->ingress),
+                                            wanted->policy.update.monitor_ms);
     struct deployment_facts facts = {0};
     if (!wanted->parsed->global && s->count > s->slot_count) facts.wanted = s->count - s->slot_count;
     r->work += s->slot_count;
@@ -118,8 +122,11 @@ static bool copies_review(struct review *r, const struct service *s, const struc
         const struct copy_facts copy = slot_facts(r, s, slot);
         enum deployment_verdict verdict = deployment_count(&rules, &copy, &facts);
         facts.wanted++;
-        if (copy.conditions & rules.fatal & COPY_HAS_FINISHED)
-            fail(r, s, "a copy exited with status 0 instead of serving its port; keep its command in the foreground");
+        if (copy.conditions & rules.fatal & (COPY_HAS_FINISHED | COPY_IS_RESTING))
+            fail(r, s,
+                 is_test ? "a copy exited with status 0"
+                         : "a copy exited with status 0 instead of serving its port; keep its command in the "
+                           "foreground");
         if (verdict == DEPLOYMENT_FAILED) fail(r, s, "a copy keeps failing");
         bool serves = verdict == DEPLOYMENT_SUCCEEDED && copy.conditions == COPY_IS_READY;
         if (serves && (wanted->ingress.count || wanted->ingress.route_count) && slot->index == 1)

@@ -10,6 +10,7 @@
 #define RESTARTED_FACTOR  3    /* a copy that has failed before must stay up so many times longer */
 #define SURPLUS_MS        3000 /* for the leader to hear from the machines of the copies that remain */
 #define PORT_MS           8000 /* for the agent to report whether a new copy listens on its port */
+#define RESTORED_MS       3000 /* a service without a health check is ready before it has opened its data */
 #define REVISION_FAILURES 5
 #define COPY_WORKS        (COPY_IS_READY | COPY_IS_RESTING | COPY_HAS_FINISHED)
 
@@ -42,6 +43,13 @@ struct deployment_rules deployment_rules_revision(bool atomic, bool is_public, u
                                      .failures_max = REVISION_FAILURES,
                                      .ready_ms = atomic && monitor_ms > STEADY_MS ? monitor_ms : STEADY_MS,
                                      .port_ms = UINT64_MAX};
+}
+
+struct deployment_rules deployment_rules_restored(bool must_stay_up) {
+    return (struct deployment_rules){.accepted = COPY_IS_READY | COPY_HAS_FINISHED,
+                                     .fatal =
+                                         COPY_HAS_FAILED | (must_stay_up ? COPY_HAS_FINISHED | COPY_IS_RESTING : 0),
+                                     .ready_ms = RESTORED_MS};
 }
 
 uint64_t deployment_settle_ms_max(uint64_t monitor_ms) {

@@ -150,6 +150,8 @@ struct deployment_rules deployment_rules_healthy(bool has_restart_policy, bool m
 struct deployment_rules deployment_rules_completed(void);
 /* For the leader's verdict on a stack revision. */
 struct deployment_rules deployment_rules_revision(bool atomic, bool is_public, uint64_t monitor_ms);
+/* For the leader's verdict on the temporary stack of `backup test`. */
+struct deployment_rules deployment_rules_restored(bool must_stay_up);
 /* Returns how long a copy must stay up at most, after a failure, under any of these rules. */
 uint64_t deployment_settle_ms_max(uint64_t monitor_ms);
 
