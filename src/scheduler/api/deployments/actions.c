@@ -205,12 +205,19 @@ static bool start_advance(struct review *v, uint32_t entry, const struct service
     return true;
 }
 
+/* The failure of another version does not count if this one has succeeded, and neither does that of this deployment. */
+static bool job_had_failed(const struct run *r, const struct service *job) {
+    const struct slot *last = service_slot_last(job);
+    const struct version *version = state_version(r->state, job->version);
+    if (!last || !is_unsuccessful(last->result) || (last->version != job->version && version->succeeded)) return false;
+    const struct task *end = slot_end(r->state, last, 0);
+    bool is_own = end && end->changed_wall_ms > r->record->created_wall_ms;
+    return !is_own && spec_is_awaited(version->parsed) && !spec_is_off(version->parsed);
+}
+
 /* Runs what has ended and what its definition has not started again. */
 static void rerun_advance(struct run *r, uint32_t entry, const struct service *service) {
-    const struct slot *last = service_slot_last(service);
-    const Conclave__Services__Spec *spec = state_version(r->state, service->version)->parsed;
-    bool has_failed = last && is_unsuccessful(last->result) && spec_is_awaited(spec) && !spec_is_off(spec);
-    if (service->job && has_failed && !service->stopped)
+    if (service->job && !service->stopped && job_had_failed(r, service))
         action_send(r, entry, API_run_job, MARK_ACTED);
     else if (!service->job && service->revision == r->intent->services[entry]->if_revision)
         action_send(r, entry, API_restart_service, MARK_ACTED);

@@ -415,7 +415,7 @@ static bool releasing_advance(struct run *r) {
     for (; r->position < size_of(r); r->position++) {
         const struct service *service = run_service(r, r->position);
         const struct deployment_entry entry = deployment_entry(r->record, r->position);
-        if ((entry.marks & (MARK_WAS_ACTIVE | MARK_SWITCHED)) != MARK_WAS_ACTIVE) continue;
+        if (!deployment_entry_is_held(entry)) continue;
         if (!service || !service->stopped || service->revision != entry.revision) continue;
         struct run_step step = {API_restart_service, run_conditional(r, r->position), .is_privileged = true,
                                 .on_response = on_released};

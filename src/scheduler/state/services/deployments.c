@@ -55,6 +55,11 @@ void deployment_entry_set(struct deployment_record *d, uint32_t index, struct de
     store_u64(at + 9, entry.version);
 }
 
+bool deployment_entry_is_held(struct deployment_entry entry) {
+    return (entry.marks & (MARK_WAS_ACTIVE | MARK_SWITCHED)) == MARK_WAS_ACTIVE ||
+           (entry.marks & (MARK_ACTION_BEGUN | MARK_ACTION_RESUMED | MARK_ACTED)) == MARK_ACTION_BEGUN;
+}
+
 const char *deployment_phase_name(uint32_t phase) {
     static const char *const names[] = {[DEPLOY_STAGING] = "staging",
                                         [DEPLOY_CHECKING] = "checking",
@@ -99,7 +104,7 @@ void deployment_phase_enter(struct state *state, struct deployment_record *d, en
 
 static bool has_stopped_services(const struct deployment_record *d) {
     for (uint32_t i = 0; i < deployment_size(d); i++)
-        if ((deployment_entry(d, i).marks & (MARK_WAS_ACTIVE | MARK_SWITCHED)) == MARK_WAS_ACTIVE) return true;
+        if (deployment_entry_is_held(deployment_entry(d, i))) return true;
     return false;
 }
 

@@ -109,6 +109,8 @@ static inline uint32_t deployment_size(const struct deployment_record *d) {
 }
 
 struct deployment_entry deployment_entry(const struct deployment_record *d, uint32_t index);
+/* Whether the deployment may have stopped the service for a step that has not followed yet. */
+bool deployment_entry_is_held(struct deployment_entry entry);
 const char *deployment_phase_name(uint32_t phase);
 
 /* ---- for apply and tables.h ---- */
