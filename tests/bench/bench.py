@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|output|batch|inputs|nomad|swarm|headline: measures Conclave beside etcd, Nomad and Swarm on this machine's disk; see docs/internals/CAMPAIGNS.md.
+"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|output|deployment|batch|inputs|nomad|swarm|headline: measures Conclave beside etcd, Nomad and Swarm on this machine's disk; see docs/internals/CAMPAIGNS.md.
 
 Exit 0: measured. Exit 1: could not run, or a correctness counter is not 0.
 """
@@ -25,9 +25,9 @@ PEERS = ("conclave", "etcd")
 
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev bench", description=__doc__.split("\n", 1)[0])
-    parser.add_argument("bench", choices=("commit", "failover", "snapshot", "reads", "catchup", "soak", "handover", "start", "page", "access", "volume", "logs", "output", "batch", "inputs", "nomad", "swarm", "headline"))
+    parser.add_argument("bench", choices=("commit", "failover", "snapshot", "reads", "catchup", "soak", "handover", "start", "page", "access", "volume", "logs", "output", "deployment", "batch", "inputs", "nomad", "swarm", "headline"))
     parser.add_argument("--json", action="store_true", help="JSON Lines on stdout")
-    parser.add_argument("--rounds", type=int, help="failover: kills (100); commit: turns (3); access, logs, output: turns (7); handover: hand-overs (50); start: tasks each (200); volume, nomad, swarm, headline: turns (3); batch: turns (1); snapshot: restarts (6)")
+    parser.add_argument("--rounds", type=int, help="failover: kills (100); commit: turns (3); access, logs, output: turns (7); handover: hand-overs (50); deployment: turns (5); start: tasks each (200); volume, nomad, swarm, headline: turns (3); batch: turns (1); snapshot: restarts (6)")
     parser.add_argument("--freezes", type=int, help="failover: SIGSTOPs (20); headline: the same (11)")
     parser.add_argument("--seconds", type=int, help="commit: length of one load (10); headline: the same (5); snapshot: of each of two (30); reads: the same (300)")
     parser.add_argument("--tasks", type=int, help="snapshot: in the state (1,000,000); reads: the same (100,000); soak: in all (10,000,000); start: alive on one agent (1,000); batch: to run (20,000)")
@@ -44,7 +44,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--cases", default="*", metavar="PATTERN,...", help="inputs: only the cases with these names")
     parser.add_argument("--only", choices=PEERS, help="measure one cluster alone")
     parser.add_argument("--dir", type=os.path.abspath, default=str(TOP / "build" / "bench"), help="where the data goes: a directory on a disk")
-    parser.add_argument("--against", metavar="BINARY|COMMIT", help="start, commit, output, snapshot, nomad, headline: another program or a release, in turns with ours")
+    parser.add_argument("--against", metavar="BINARY|COMMIT", help="start, commit, output, deployment, snapshot, nomad, headline: another program or a release, in turns with ours")
     parser.add_argument("--election-ms", type=int, default=300, help="commit: of our masters (300); longer for a busy machine")
     parser.add_argument("--tls", action="store_true", help="commit, failover, volume, logs: our links and the load's with TLS; the figures say so")
     parser.add_argument("--rehearsal", action="store_true", help="allow a tree with changes; the figures say so")
@@ -148,6 +148,11 @@ def run_logs(options: argparse.Namespace, _names: list, printer: Printer) -> int
     return logs.run(options, printer)
 
 
+def run_deployment(options: argparse.Namespace, _names: list, printer: Printer) -> int:
+    import deployment
+    return deployment.run(options, printer)
+
+
 def run_output(options: argparse.Namespace, _names: list, printer: Printer) -> int:
     import output   # of our own cluster
     return output.run(options, printer)
@@ -193,7 +198,7 @@ def main() -> int:
         names = [options.only] if options.only else list(PEERS)
         return {"failover": run_failover, "commit": run_commit, "snapshot": run_snapshot, "reads": run_reads, "catchup": run_endurance,
                 "soak": run_endurance, "handover": run_handover, "start": run_start, "page": run_page, "access": run_access,
-                "volume": run_volume, "logs": run_logs, "output": run_output, "batch": run_batch, "inputs": run_inputs, "nomad": run_nomad, "swarm": run_swarm, "headline": run_headline}[options.bench](options, names, printer)
+                "volume": run_volume, "logs": run_logs, "output": run_output, "deployment": run_deployment, "batch": run_batch, "inputs": run_inputs, "nomad": run_nomad, "swarm": run_swarm, "headline": run_headline}[options.bench](options, names, printer)
     except (CannotMeasure, TimeoutError) as error:
         talk(f"./dev bench: {error}")
         return 1

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-# ./dev bench commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|output|batch|inputs|nomad|swarm|headline [--json] [ARG...]: figures beside etcd, Nomad and Swarm, on this machine's disk; tests/bench/bench.py.
+# ./dev bench commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|output|deployment|batch|inputs|nomad|swarm|headline [--json] [ARG...]: figures beside etcd, Nomad and Swarm, on this machine's disk; tests/bench/bench.py.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 bash tools/dev/deps.sh build unit bench
 [ "${1:-}" != batch ] || bash tools/dev/deps.sh slurm
 [ -n "${CONCLAVE_BIN:-}" ] || build_release # A program that is given is measured as it is.
-[ "${1:-}" != output ] || bash tools/dev/deps.sh containers
+[[ ${1:-} != @(output|deployment) ]] || bash tools/dev/deps.sh containers
 case ${1:-} in # The load programs are built with the tests.
-batch | output | nomad | swarm) ;;
+batch | output | deployment | nomad | swarm) ;;
 pause) prepare_scripts tests/bench/pause.py ;;
 backup)
     prepare_scripts tests/bench/backup.py
