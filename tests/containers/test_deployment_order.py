@@ -177,7 +177,7 @@ def test_a_deployment_wins_if_an_earlier_one_lands_after_its_plan(bed):
     bed.up("late", {"services": {**unbuilt(bed, "1"), "orphan": orphan}})
     with slow_build(bed, checkout(bed, "late", "2"), status=0):
         later = bed.spawn(*UP, "--remove-orphans", cwd=checkout(bed, "late", "3", unbuilt(bed, "last")))
-        until("the removal", lambda: bed.json("ps", "late-orphan")["services"][0]["status"] == "removing")
+        until("the orphan's stop", lambda: bed.json("ps", "late-orphan")["services"][0]["stopped"])
     done.touch()
     errors = later.communicate(timeout=PATIENCE)[1]
     assert later.returncode == 0, errors

@@ -69,12 +69,13 @@ class Handler(BaseHTTPRequestHandler):
 
 
 class Proxy(ThreadingHTTPServer, abc.ABC):
-    """Passes reads to the leader, and changes to change(). `context` has a master's certificate."""
+    """Passes reads to the leader, and changes to change(). `context` has a master's certificate, if they use TLS."""
 
-    def __init__(self, context: ssl.SSLContext):
+    def __init__(self, context: ssl.SSLContext | None):
         super().__init__(("127.0.0.1", 0), Handler)
         self.address, self.lock = f"127.0.0.1:{self.server_port}", threading.Lock()
-        self.socket = context.wrap_socket(self.socket, server_side=True)
+        if context:
+            self.socket = context.wrap_socket(self.socket, server_side=True)
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     @abc.abstractmethod

@@ -10,6 +10,7 @@ product-mutants) script=product/mutants.py program=conclave_mutant ;;
 snapshots) script=snapshots/consistency.py ;;
 restore-points | backups | log-repair) script=${1//-/_}.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;;
 resends) script=test_every_lost_response.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;; # It takes pytest's options.
+deployment-kills) script=test_deployment_kills.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;;
 *) script=campaign.py python=(python3 -B) arguments=("$@") ;;
 esac
 prepare_scripts "tests/campaigns/$script"

@@ -1,0 +1,174 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The leader runs a deployment without its client. `./dev campaign deployment-kills` tries every point of failure."""
+
+import json
+import re
+import signal
+import subprocess
+
+import pytest
+from deployment_kills import (
+    STORIES,
+    Stack,
+    Story,
+    kill_leader_in_each_phase,
+    next_deployment,
+    run_killed,
+    shop,
+    slow_commits,
+)
+from marks import needs_root
+from run_cli import TOP
+from testbed import PATIENCE, Testbed, isolate, until
+
+pytestmark = needs_root
+IDLE = {"image": "IMAGE", "network_mode": "none", "deploy": {"replicas": 0}}
+
+
+@pytest.fixture(scope="module")
+def where():
+    return isolate("leader_deployments")
+
+
+@pytest.fixture(scope="module")
+def bed(where):
+    with Testbed(where / "c", images=True) as made:
+        yield made
+
+
+def verdict(bed: Testbed, number: int, **options: str) -> dict:
+    def has_ended() -> dict | None:
+        status = bed.get(f"deployments/{number}", **options)
+        return None if status["status"] == "running" else status
+
+    return until("the verdict", has_ended)
+
+
+def submit(bed: Testbed, intent: dict, **options: str) -> dict:
+    return verdict(bed, bed.api("POST", "deployments/submit", intent, status=200, **options).json()["number"], **options)
+
+
+def slow_to_stop(bed: Testbed, story: Story) -> Stack:
+    """Its database ignores the stop signal, so a deployment stays in the stopping phase until the test kills it."""
+    stack, file = Stack(bed, Story("")), shop(1)
+    file["services"]["db"] |= {"stop_signal": "SIGWINCH", "stop_grace_period": "10m"}
+    stack.write(file, "first")
+    bed.cli("up", cwd=stack.directory)
+    stack.story, stack.old = story, stack.settled()
+    stack.write(story.file, "second")
+    return stack
+
+
+def stopping_await(bed: Testbed, stack: Stack) -> str:
+    """Returns the task that does not stop."""
+    until("the stop", lambda: bed.get(f"services/{stack.name}-db")["services"][0]["stopped"])
+    return bed.get(f"services/{stack.name}-db")["copies"][0]["task"]
+
+
+def test_a_rename_completes_after_an_interruption(bed):
+    stack = slow_to_stop(bed, STORIES["rename"])
+    with stack.spawn() as client:
+        task = stopping_await(bed, stack)
+        until("the client sees the stop", lambda: "waiting for copies" in client.stderr.readline())
+        client.send_signal(signal.SIGINT)
+        assert "continues in the background" in client.stderr.read()
+    assert "phase: stopping" in bed.text("stack", "show", stack.name)
+    assert "phase: stopping" in bed.text("why", f"{stack.name}-web")
+    bed.cli("task", "kill", "--grace", "0", task)
+    end = stack.settled()
+    assert set(end["services"]) == {"store", "migrate", "web"} and bed.copies(f"{stack.name}-store")
+    assert end["kept volumes"]["rows"] and end["secret"] == 2
+
+
+def test_a_failure_before_the_switch_releases_everything(bed):
+    stack, number = slow_to_stop(bed, STORIES["rename"]), next_deployment(bed)
+    with stack.spawn() as client:
+        task = stopping_await(bed, stack)
+        assert stack.observe()["secret"] == 2
+        bed.api("POST", f"deployments/{number}/cancel", {}, status=200)
+        errors = client.communicate(timeout=PATIENCE)[1]
+    assert client.returncode == 1 and "keeps its previous definitions" in errors, errors
+    assert verdict(bed, number)["failed_phase"] == "stopping"
+    bed.cli("task", "kill", "--grace", "0", task, status=None)
+    stack.ends_as(stack.old)
+
+
+def test_a_canceled_restart_does_not_leave_its_job_disabled(bed):
+    job = {"image": bed.image, "network_mode": "none", "command": "sleep 900", "x-schedule": {"cron": "0 0 1 1 *"}}
+    bed.api("PUT", "services/nightly", job | {"stop_signal": "SIGWINCH", "stop_grace_period": "10m"}, status=200)
+    bed.cli("job", "run", "nightly", "--detach")
+    until("the run", lambda: bed.get("services/nightly")["services"][0]["status"] == "running")
+    intent = {"services": [{"name": "nightly", "action": "recreate"}]}
+    number = bed.api("POST", "deployments/submit", intent, status=200).json()["number"]
+    until("the stop", lambda: bed.get("services/nightly")["services"][0]["stopped"])
+    bed.api("POST", f"deployments/{number}/cancel", {}, status=200)
+    assert verdict(bed, number)["failed_phase"] == "deploying"
+    assert not bed.get("services/nightly")["services"][0]["stopped"]
+
+
+def test_a_client_is_killed_right_after_its_request(bed):
+    stack = Stack(bed, STORIES["compose-down"])
+    status, _, changes = run_killed(stack, 3)
+    assert status == -signal.SIGKILL and [one.rpartition("/")[2] for one in changes] == ["deployments", "submit"]
+    until("the removal", lambda: not stack.observe()["services"] and not stack.observe()["kept volumes"])
+
+
+def test_the_manuals_request_deploys_a_migration_after_its_snapshot(bed):
+    manual = (TOP / "docs/reference/SERVICES-API.md").read_text()
+    example = re.search(r"^curl .*/deployments/submit -d '[^']*'", manual, re.MULTILINE)[0]
+    example = example.replace("127.0.0.11", bed.masters[0].host).replace("busybox:1.37", bed.image)
+    for schema in 1, 2:
+        response = subprocess.check_output(example.replace("echo 2", f"echo {schema}"), shell=True)
+        status = verdict(bed, json.loads(response)["number"])
+        assert (status["status"], status["revision"]) == ("succeeded", schema), status
+    assert len(status["report"]["snapshots"]) == 1
+    assert bed.shell("shop-web", "cat /data/schema").stdout == "2\n"
+    bed.cli("stack", "rollback", "shop", "--with-data")
+    assert bed.shell("shop-web", "cat /data/schema").stdout == "1\n"
+
+
+def test_definitions_that_exceed_one_command_are_staged(bed):
+    def file(release: int) -> str:
+        shared = json.dumps(IDLE | {"environment": {"RELEASE": release, "TEXT": "x" * 20_000}})
+        return f"x-shared: &shared {shared}\nservices:\n" + "".join(f"  s{n}: *shared\n" for n in range(60))
+
+    for release in 1, 2:
+        number = next_deployment(bed)
+        bed.up("large", file(release), "-d")
+        status = verdict(bed, number)
+        assert (status["status"], status["revision"]) == ("succeeded", release), status
+        assert [one["version"] for one in status["services"]] == [release] * 60
+
+
+def test_every_leader_continues_a_deployment(where):
+    with Testbed(where / "three", masters=3, images=True) as bed:
+        stack, number = Stack(bed, STORIES["renew-idle"]), next_deployment(bed)
+        with slow_commits(bed), stack.spawn() as client:
+            phases, status = kill_leader_in_each_phase(bed, number)
+            errors = client.communicate(timeout=3 * PATIENCE)[1]
+        assert client.returncode == 0 and phases and len(status["report"]["snapshots"]) == 1, (errors, status)
+        end = stack.settled()
+        assert end["kept volumes"] == {"rows": True, "cache": False} and '"2"' in end["services"]["web"][1]
+
+
+def test_a_deployment_has_only_the_permissions_of_its_user(where):
+    with Testbed(where / "teams", images=True, tls=True) as bed:
+        bed.user("ada", "run red in images", "view")
+        for role in "red", "blue":
+            bed.up(role, {"services": {"a": IDLE, "b": IDLE}}, "--role", role)
+        stops = [{"name": name, "stop": True} for name in ("red-a", "blue-a")]
+        status = submit(bed, {"services": stops}, user="ada")
+        assert (status["failed_phase"], status["failure_status"]) == ("checking", 403), status
+        assert not any(one["stopped"] for one in bed.get("services")["services"])
+        errors = bed.cli("compose", "-p", "blue", "restart", user="ada", status=None)
+        assert errors.returncode and "accepted" not in errors.stderr and "permission" in errors.stderr, errors.stderr
+
+
+def test_below_level_6_an_interrupted_client_names_what_is_left(where):
+    with Testbed(where / "old", images=True, master_flags=("--feature-level", "5")) as bed:
+        stack = slow_to_stop(bed, STORIES["rename"])
+        with stack.spawn() as client:
+            until("the removal", lambda: bed.get(f"services/{stack.name}-db")["services"][0]["status"] == "removing")
+            client.send_signal(signal.SIGINT)
+            errors = client.communicate(timeout=PATIENCE)[1]
+        assert "run the command again" in errors and "was accepted" not in errors, errors
