@@ -96,7 +96,7 @@ def test_a_failure_before_the_switch_releases_everything(bed):
 def test_a_canceled_restart_does_not_leave_its_job_disabled(bed):
     job = {"image": bed.image, "network_mode": "none", "command": "sleep 900", "x-schedule": {"cron": "0 0 1 1 *"}}
     bed.api("PUT", "services/nightly", job | {"stop_signal": "SIGWINCH", "stop_grace_period": "10m"}, status=200)
-    bed.cli("job", "run", "nightly", "--detach")
+    bed.cli("job", "run", "nightly")
     until("the run", lambda: bed.get("services/nightly")["services"][0]["status"] == "running")
     intent = {"services": [{"name": "nightly", "action": "recreate"}]}
     number = bed.api("POST", "deployments/submit", intent, status=200).json()["number"]
