@@ -70,7 +70,7 @@ static void every_kind_of_command_has_a_subject(void **state) {
 static void subjects_name_what_lies_deep_in_a_command(void **state) {
     (void)state;
     static const char *const cases[][2] = {
-        {"service_put_all", "service=name service=name stack=stack edit=REMOVE "},
+        {"service_put_all", "service=name service=name service=removes stack=stack edit=REMOVE "},
         {"maintenance_schedule", "host=hostname ip=ip "},
         {"role_set", "role=role "},
         {"member_join", "master=peer join-token=7 "},
