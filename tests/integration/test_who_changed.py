@@ -109,7 +109,8 @@ def test_a_service_has_its_changes_and_its_copies_and_no_others(site):
 
 
 def test_a_stack_has_its_services_also_where_a_command_does_not_name_it(site):
-    assert site.given("--stack", "shop") == [("service_put_all", "bob"), ("service_stop", "ada")]
+    deployment = [("deployment_submit", "bob"), ("service_put_all", "bob")]
+    assert site.given("--stack", "shop") == [*deployment, ("service_stop", "ada")]
     assert site.given("--stack", "shop", "--service", "front") == [("service_put_all", "bob")]
     stop = site.log("--type", "service_stop")[0]["position"]
     assert site.given("--stack", "shop", "--from", stop) == [("service_stop", "ada")]
@@ -228,7 +229,9 @@ def test_an_open_cluster_says_anonymous_and_a_filter_follows_the_log(tmp_path):
         words = ["log", "tail", "-f", "-o", "jsonl", "--stack", "shop", "--principal", "(anonymous)"]
         with subprocess.Popen([BINARY, *words, "--master", cluster.http], stdout=subprocess.PIPE, text=True) as tail:
             try:
-                assert json.loads(tail.stdout.readline())["stacks"] == ["shop"]
+                for kind in "deployment_submit", "service_put_all":
+                    row = json.loads(tail.stdout.readline())
+                    assert (row["type"], row["stacks"]) == (kind, ["shop"])
                 cluster.conclave("run", "--name", "other", "-d", "--count", "0", "true", status=0)
                 cluster.conclave("stop", "shop-db", status=0)
                 assert json.loads(tail.stdout.readline())["subject"] == "service=shop-db"
@@ -261,7 +264,8 @@ def test_a_filter_reads_the_archive(tmp_path):
         cluster.conclave("stop", "shop-db", status=0)
         for source in (), ("--data-dir", str(master.dir)):
             found = rows("log", "ls", "--stack", "shop", *source)
-            assert [row["type"] for row in found if "user" in row] == ["service_put_all", "service_stop"]
+            given = [row["type"] for row in found if "user" in row]
+            assert given == ["deployment_submit", "service_put_all", "service_stop"]
             assert rows("log", "tail", "--stack", "shop", *source)[-1] == found[-1]
     finally:
         cluster.stop()

@@ -67,7 +67,8 @@ static struct made step_attach(struct made made, Conclave__Log__DeploymentStep *
     Conclave__Log__Command *command = conclave__log__command__unpack(NULL, made.len, made.data);
     CHECK(command);
     const Conclave__Log__ServicePutAll *all = command->service_put_all;
-    Conclave__Log__Deployment *d = all ? all->puts[0]->deployment : NULL, kept = CONCLAVE__LOG__DEPLOYMENT__INIT;
+    Conclave__Log__Deployment *d = all && all->n_puts ? all->puts[0]->deployment : NULL;
+    Conclave__Log__Deployment kept = CONCLAVE__LOG__DEPLOYMENT__INIT;
     if (d) {
         kept = *d;
         d->removes = d->replaces;

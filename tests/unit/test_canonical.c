@@ -299,7 +299,7 @@ static void the_codecs_know_every_field_of_their_messages(void **state) {
 #define COMMAND_COUNT(field, message, level) commands++;
     COMMANDS(COMMAND_COUNT)
 #undef COMMAND_COUNT
-    assert_int_equal(conclave__log__command__descriptor.n_fields, 5 + commands);
+    assert_int_equal(conclave__log__command__descriptor.n_fields, 6 + commands);
     assert_int_equal(conclave__log__task_report__descriptor.n_fields, 9);
     assert_int_equal(conclave__log__task_acknowledge__descriptor.n_fields, 4);
     assert_int_equal(conclave__log__launch_id__descriptor.n_fields, 3);

@@ -253,7 +253,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     struct service *service = (struct service *)(uintptr_t)state_service(w.state, slot->service);
     slot->spent_ms = slot->move_for = slot->room_for = service->turn = service->calm_ms = 1;
     slot->unhealthy = slot->recovering = slot->rested = service->cycles = service->restricts_sockets = true;
-    slot->checked = slot->old_checked = true;
+    slot->checked = slot->old_checked = slot->switched = true;
     slot->lost_task = slot->lost_version = slot->position = 1;
     agent->silent = w.state->config.agent_timeout_chosen = true;
     volume_fields_set((struct volume *)(uintptr_t)state_volume_next(w.state, 0));

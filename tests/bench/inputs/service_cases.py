@@ -228,6 +228,54 @@ def file_with_wide_mappings(s: Scene, size: int) -> None:
     s.ask("PUT", f"{OWN}/services", {f"m{n}": dict.fromkeys(words(size), 1) for n in range(99)}, REFUSED)
 
 
+# ---- deployments that the leader runs ----
+
+DEPLOYMENT = "route:/conclave/v1/deployments/submit command:deployment_submit command:deployment_step"
+
+
+def submit(s: Scene, intent: dict) -> str:
+    """Returns the path of the deployment."""
+    started = s.ask("POST", f"{OWN}/deployments/submit", intent)
+    return f"{OWN}/deployments/{json.loads(started)['number']}"
+
+
+def await_end(s: Scene, path: str) -> None:
+    """The turns of the steps were measured with the submission, which waits until the log stands still."""
+    s.until("the deployment has ended", lambda: json.loads(s.send("GET", path))["finished"], 300)
+    assert "failed_phase" not in json.loads(shown := s.ask("GET", path)), shown[:600]
+
+
+@case(1000, f"{DEPLOYMENT} {PUT_ALL}")
+def deployment_of_a_large_stack(s: Scene, size: int) -> None:
+    """The second deployment renames a tenth of the services, so it checks and stops before its switch."""
+    names = [f"{s.unique}-{n}" for n in range(size + size // 10)]
+    for first in (0, size // 10):
+        spec = of_stack(s.unique, image=f"i:{first}", environment=pairs(60))
+        services = [{"name": name, "definition": spec} for name in names[first : first + size]]
+        services += [{"name": name, "remove": True} for name in names[:first]]
+        await_end(s, submit(s, {"source": s.unique, "no_start": True, "services": services}))
+
+
+@case(10_000, f"{DEPLOYMENT} command:deployment_cancel")
+def deployment_that_names_many_services(s: Scene, size: int) -> None:
+    names = [f"{s.unique}-{word}" for word in words(size)]
+    services = [{"name": name, "action": "start", "after": names[:8]} for name in names]
+    path = submit(s, {"more": True, "services": services})
+    s.ask("GET", path)
+    s.ask("POST", f"{path}/cancel", {"services": names[-1:] * size})
+    s.ask("POST", f"{path}/cancel", {})
+
+
+@case(1000, DEPLOYMENT)
+def stack_among_many_deployments(s: Scene, size: int) -> None:
+    """The row of each service shows the phase of its stack."""
+    fill(s, [of_stack(s.unique)] * size, 1000)
+    begun = [s.send("POST", f"{OWN}/deployments/submit", {"more": True, "source": f"s{n}"}) for n in range(size)]
+    s.ask("GET", f"{OWN}/services?search={s.unique}&limit=10000")
+    s.ask("GET", f"{OWN}/stacks")
+    s.send_all("POST", [f"{OWN}/deployments/{json.loads(one)['number']}/cancel" for one in begun], {})
+
+
 # ---- secrets ----
 
 
