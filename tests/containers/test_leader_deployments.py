@@ -45,7 +45,8 @@ def verdict(bed: Testbed, number: int, **options: str) -> dict:
 
 
 def submit(bed: Testbed, intent: dict, **options: str) -> dict:
-    return verdict(bed, bed.api("POST", "deployments/submit", intent, status=200, **options).json()["number"], **options)
+    started = bed.api("POST", "deployments/submit", intent, status=200, **options).json()
+    return verdict(bed, started["number"], **options)
 
 
 def slow_to_stop(bed: Testbed, story: Story) -> Stack:

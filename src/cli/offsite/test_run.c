@@ -42,7 +42,7 @@ static int intent_send(struct test_run *r) {
     return intent_submit(&r->intent);
 }
 
-/* The verdict begins with the name of the service that has failed. Without a verdict, one that is not ready is named. */
+/* The verdict begins with the name of the failed service. Without a verdict, one that is not ready is named. */
 static int verdict_report(struct test_run *r, const char *failure) {
     struct service_client *c = r->client;
     for (size_t i = 0; i < r->stack->count; i++) {

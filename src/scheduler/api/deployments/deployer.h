@@ -3,7 +3,8 @@
  *
  *   api_deployments.c   the routes
  *   intent.c            checks and completes what a client submits
- *   deployer.c          gives each deployment its turn, and keeps one of its steps in flight
+ *   deployer.c          gives each deployment its turn
+ *   run.c               sends the steps of a deployment, one at a time
  *   phases.c            decides the next step
  *   switch_step.c       submits the definitions
  *   actions.c           starts and restarts services in the order of their dependencies

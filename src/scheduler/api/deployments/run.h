@@ -28,7 +28,9 @@ struct run {
     uint64_t progress, since_ms; /* a fingerprint of what it waits for, and when that last changed */
     bool has_waited;             /* in this turn, so its phase is to be recorded */
 
-    /* private to deployer.c */
+    /* private to deployer.c and run.c */
+    const struct call *base;
+    void (*wake)(struct deployer *deployer); /* is called when a step has its result */
     struct arena arena;
     struct flight *flight;
     uint64_t due_ms, rejected_ms;
@@ -73,6 +75,15 @@ unsigned run_marks(const struct run *r, uint32_t entry);
 const struct service *run_service(const struct run *r, uint32_t entry);
 /* Returns the arguments of a change that must find the service as the client saw it, or as the last step left it. */
 struct api_args run_conditional(const struct run *r, uint32_t entry);
+
+/* ---- for deployer.c ---- */
+
+bool run_has_stepped(const struct run *r);
+bool run_awaits_response(const struct run *r);
+/* Handles the result of the last step, if it has arrived. */
+void run_response_take(struct run *r);
+/* Frees the step's memory, or lets a step that is in flight end on its own. */
+void run_step_drop(struct run *r);
 
 /* ---- phases. Each function returns true if its phase is complete, and otherwise has taken a step or waits. ---- */
 
