@@ -78,7 +78,7 @@ static void on_responded(void *ctx, int status, int cause, const void *body, siz
 /* A refusal means that the deployment was canceled, which its next turn sees in the record. */
 static void on_applied(void *ctx, int status, const struct outcome *outcome) {
     struct flight *f = ctx;
-    if (f->run && (status || outcome->code != OUTCOME_OK)) run_delay(f->run, RETRY_MS);
+    if (f->run && (status || !outcome || outcome->code != OUTCOME_OK)) run_delay(f->run, RETRY_MS);
     on_responded(f, 200, 0, "", 0);
 }
 
