@@ -161,6 +161,12 @@ def test_a_deployment_has_only_the_permissions_of_its_user(where):
         status = submit(bed, {"services": stops}, user="ada")
         assert (status["failed_phase"], status["failure_status"]) == ("checking", 403), status
         assert not any(one["stopped"] for one in bed.get("services")["services"])
+        bed.user("eve", "run green in images")
+        guess = {"services": [{"name": "blue-a", "stop": True, "if_revision": 99}]}
+        assert b"already used" in bed.api("POST", "deployments/submit", guess, status=403, user="eve").body
+        bed.up("shared", {"services": {"a": IDLE}})
+        bed.api("POST", "deployments/submit", {"source": "shared", "more": True}, status=200, user="eve")
+        assert bed.get("services/shared-a")["services"][0].get("stack_phase") != "staging"
         errors = bed.cli("compose", "-p", "blue", "restart", user="ada", status=None)
         assert errors.returncode and "accepted" not in errors.stderr and "permission" in errors.stderr, errors.stderr
 

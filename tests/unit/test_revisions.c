@@ -468,6 +468,17 @@ static void the_phase_of_a_deployment_only_advances(void **unused) {
     assert_int_equal(step_take(STEP(.deployment = d->number, .phase = DEPLOY_DONE)), OUTCOME_REFUSED);
 }
 
+static void a_stack_shows_its_latest_active_deployment(void **unused) {
+    (void)unused;
+    const struct deployment_record *first = submitted(DEPLOY_STOPPING), *second = submitted(DEPLOY_CHECKING);
+    assert_ptr_equal(stack_active_deployment(rig.w.state, "*", "shop"), second);
+    assert_null(stack_active_deployment(rig.w.state, "red", "shop"));
+    assert_int_equal(DO(deployment_cancel, .deployment = second->number), OUTCOME_OK);
+    assert_ptr_equal(stack_active_deployment(rig.w.state, "*", "shop"), first);
+    assert_int_equal(DO(deployment_cancel, .deployment = first->number), OUTCOME_OK);
+    assert_null(stack_active_deployment(rig.w.state, "*", "shop"));
+}
+
 static void a_change_and_its_step_are_recorded_together(void **unused) {
     (void)unused;
     deploy("web", "v1", false);
@@ -618,12 +629,21 @@ static void all_cancel(void) {
 
 static void one_user_gets_a_quarter_of_the_deployments(void **unused) {
     (void)unused;
-    assert_int_equal(fill("ada", 0, 1, 0), DEPLOYMENTS_OF_USER_MAX);
-    assert_int_equal(fill("eve", 0, 1, 0), DEPLOYMENTS_OF_USER_MAX);
-    assert_int_equal(fill("", 0, 1, 0), DEPLOYMENTS_ACTIVE_MAX - 2 * DEPLOYMENTS_OF_USER_MAX);
+    assert_int_equal(fill("ada", 0, 1, 0), 256);
+    assert_int_equal(fill("eve", 0, 1, 0), 192);
+    assert_int_equal(fill("bob", 0, 1, 0), 144);
+    assert_int_equal(fill("dee", 0, 1, 0), 108);
+    assert_int_equal(fill("admin", 0, 1, 0), 81);
+    assert_int_equal(fill("", 0, 1, 0), 243);
     all_cancel();
-    const struct deployment_record *active = submitted(DEPLOY_CHECKING);
-    const uint64_t number = active->number;
+    user = "eve";
+    const uint64_t watched = submitted(DEPLOY_DONE)->number;
+    user = "ada";
+    for (int i = 0; i < DEPLOYMENTS_MAX; i++)
+        (void)submitted(DEPLOY_DONE);
+    assert_non_null(state_deployment(rig.w.state, watched));
+    user = "";
+    const uint64_t number = submitted(DEPLOY_CHECKING)->number;
     for (int i = 0; i < DEPLOYMENTS_MAX; i++)
         (void)submitted(DEPLOY_DONE);
     assert_ptr_equal(state_deployment_next(rig.w.state, 0), state_deployment(rig.w.state, number));
@@ -645,8 +665,8 @@ static void one_user_gets_a_quarter_of_the_staged_data(void **unused) {
     assert_int_equal(fill("ada", 0, sizeof zeros, 0), DEPLOYMENTS_BYTES_MAX / 4 / sizeof zeros - 1);
     all_cancel();
     assert_int_equal(fill("ada", 0, 1, sizeof zeros), 16);
-    assert_int_equal(fill("eve", 0, 1, sizeof zeros), 16);
-    assert_in_range(fill("", 0, 1, sizeof zeros), 1, 31);
+    assert_int_equal(fill("eve", 0, 1, sizeof zeros), 12);
+    assert_in_range(fill("", 0, 1, sizeof zeros), 1, 35);
     assert_non_null(strstr(rig.w.outcome->reason, "all of state_bytes"));
     all_cancel();
     user = "ada";
@@ -705,6 +725,7 @@ int main(void) {
         TEST(removed_stacks_are_bounded_and_expire),
         TEST(a_version_that_is_saved_during_a_snapshot_stays_out_of_it),
         TEST(the_phase_of_a_deployment_only_advances),
+        TEST(a_stack_shows_its_latest_active_deployment),
         TEST(a_change_and_its_step_are_recorded_together),
         TEST(the_switch_puts_and_removes_in_one_command),
         TEST(a_failure_before_the_switch_drops_only_what_its_user_staged),

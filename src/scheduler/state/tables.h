@@ -138,7 +138,8 @@
           .check = drills_fault)                                                                                       \
     COUNTER(1160, drill_last, U64)                                                                                     \
     TABLE(47, deployment, DEPLOYMENT, struct deployment_record, EXEMPT, "role source user phase", deployments,         \
-          deployment_last, .check = deployments_fault)                                                                 \
+          deployment_last, .link = deployments_link, .check = deployments_fault)                                       \
+    INDEX(deployment_stacks) /* the latest active deployment of each stack */                                          \
     TABLE(48, deployment_part, DEPLOYMENT_PART, struct deployment_part, LARGE, "deployment first", deployment_parts,   \
           deployment_part_last, NO_HOOKS)                                                                              \
     COUNTER(1410, deployment_last, U64)                                                                                \

@@ -9,6 +9,7 @@
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/deployments/intent.h"
 #include "scheduler/api/handlers.h"
+#include "scheduler/api/run_rights.h"
 #include "scheduler/api/volumes/volume_rights.h"
 #include "scheduler/reader/volumes/point_rows.h"
 #include "scheduler/state/services/deployments.h"
@@ -33,10 +34,19 @@ struct submitting {
     struct err err;
 };
 
-/* The steps check the permissions for each service. This keeps a user from storing a deployment in a foreign role, and
- * checks what has no dry run. Returns false after an error response. */
+/* The steps check the permissions for each service. This keeps a user from storing a deployment in a foreign role or
+ * watching a foreign service, and checks what has no dry run. Returns false after an error response. */
 static bool submission_admit(const struct call *call, const struct submission *s, const char *role) {
+    const struct state *state = call->lead->state;
     const Intent *intent = s->intent;
+    struct err err;
+    for (size_t i = 0; i < intent->n_services; i++) {
+        const struct service *service = state_service_by_name(state, intent->services[i]->name);
+        if (!service || caller_sees_role(call->caller, service_role(state, service))) continue;
+        if (run_rights_service(call->caller, state, service, false, &err) == 0) continue;
+        call_reply_text(call, 403, err.text);
+        return false;
+    }
     if (role && (strlen(role) > STATE_ID_MAX || !role_valid(role))) {
         call_reply_text(call, 400, "Invalid role name: " ROLE_RULE);
         return false;
@@ -46,20 +56,27 @@ static bool submission_admit(const struct call *call, const struct submission *s
         return false;
     }
     for (size_t i = 0; i < intent->n_delete_volumes; i++) {
-        const struct volume *volume = state_volume(call->lead->state, intent->delete_volumes[i]);
+        const struct volume *volume = state_volume(state, intent->delete_volumes[i]);
         if (volume && !call_may_change_volume(call, volume->role, volume->name)) return false;
     }
     return true;
 }
 
-/* A service that is to be removed may be gone already, so the first one that has a role counts. */
-static const char *role_of(const struct state *state, const struct submission *s) {
+/* A service that is to be removed may be gone already, so the first one that has a role counts. If the request has
+ * none, the caller's stack of that name does. Returns NULL if there is no such stack. */
+static const char *role_of(const struct call *call, const struct submission *s) {
+    const struct state *state = call->lead->state;
+    const char *source = s->intent->source;
     for (size_t i = 0; i < s->intent->n_services; i++)
         if (s->definitions[i].spec || state_service_by_name(state, s->definitions[i].name))
             return submission_role(state, s, i);
+    for (const struct service *other = NULL; source && (other = state_service_next(state, other ? other->number : 0));)
+        if (!strcmp(other->source, source) && caller_runs(call->caller, service_role(state, other), NULL))
+            return service_role(state, other);
     return NULL;
 }
 
+/* Without a role, the deployment belongs to no stack. */
 static void submission_propose(const struct call *call, const struct submission *s, const char *role) {
     const Intent *intent = s->intent;
     Conclave__Deployments__Started draft = CONCLAVE__DEPLOYMENTS__STARTED__INIT;
@@ -72,10 +89,10 @@ static void submission_propose(const struct call *call, const struct submission 
     (void)conclave__deployments__intent__pack(intent, packed.data);
     call_propose(call,
                  COMMAND(deployment_submit, .has_number = intent->has_number, .number = intent->number,
-                         .has_ticket = intent->ticket != 0, .ticket = intent->ticket, .role = (char *)role,
-                         .source = intent->source, .intent = packed, .services = (uint32_t)intent->n_services,
-                         .has_definitions = s->texts.len > 0, .definitions = {s->texts.len, s->texts.data},
-                         .has_more = intent->more, .more = intent->more),
+                         .has_ticket = intent->ticket != 0, .ticket = intent->ticket,
+                         .role = (char *)(role ? role : "*"), .source = role ? intent->source : NULL, .intent = packed,
+                         .services = (uint32_t)intent->n_services, .has_definitions = s->texts.len > 0,
+                         .definitions = {s->texts.len, s->texts.data}, .has_more = intent->more, .more = intent->more),
                  &draft.base);
 }
 
@@ -87,12 +104,12 @@ static void on_read(struct aside *aside) {
 static void on_ready(struct aside *aside) {
     struct submitting *s = (struct submitting *)aside;
     const struct call *call = &aside->call;
-    const char *role = s->rc ? NULL : role_of(call->lead->state, &s->submission);
+    const char *role = s->rc ? NULL : role_of(call, &s->submission);
     if (s->rc == 0 && !submission_admit(call, &s->submission, role)) return;
     if (s->rc || submission_complete(call, &s->submission, &s->err))
         call_reply_text(call, err_http_status(s->err.code), s->err.text);
     else
-        submission_propose(call, &s->submission, role ? role : "*");
+        submission_propose(call, &s->submission, role);
 }
 
 static void on_released(struct aside *aside) {

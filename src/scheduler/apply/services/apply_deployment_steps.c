@@ -43,55 +43,62 @@ static uint64_t deployment_bytes(const struct deployment_record *d) {
     return d->intent.len + d->entries.len + d->report.len;
 }
 
-static void ended_deployments_drop(struct state *state) {
-    uint64_t bytes = 0;
+struct usage {
+    uint64_t count, bytes;
+};
+
+/* Drops the oldest ended deployments of a user, or of everyone if `user` is NULL, until the rest is below a limit. */
+static void ended_deployments_drop(struct state *state, const char *user, struct usage limit) {
+    struct usage used = {0};
     const struct deployment_record *d;
     for (uint64_t number = 0; (d = state_deployment_next(state, number)); number = d->number)
-        bytes += deployment_bytes(d);
+        if (!user || !strcmp(d->user, user)) used = (struct usage){used.count + 1, used.bytes + deployment_bytes(d)};
     for (uint64_t number = 0; (d = state_deployment_next(state, number));) {
-        bool is_needless = slab_count(&state->deployments) >= DEPLOYMENTS_MAX || bytes > DEPLOYMENTS_BYTES_MAX ||
+        bool is_needless = used.count >= limit.count || used.bytes > limit.bytes ||
                            state->cluster_ms >= time_add(d->ended_ms, DEPLOYMENT_KEEP_MS);
         number = d->number;
-        if (deployment_is_active(d) || !is_needless) continue;
-        bytes -= deployment_bytes(d);
+        if (deployment_is_active(d) || !is_needless || (user && strcmp(d->user, user) != 0)) continue;
+        used = (struct usage){used.count - 1, used.bytes - deployment_bytes(d)};
         record_drop(state, RECORD_DEPLOYMENT, number);
     }
+}
+
+/* A user can take a quarter of what the other users have left, so that several greedy users still leave some for the
+ * rest. Without users, everything belongs to the user "". */
+static bool exceeds_share(const struct apply *a, uint64_t own, uint64_t others, uint64_t limit) {
+    uint64_t left = limit > others ? limit - others : 0;
+    return own > (*user_of(a) ? (left + 3) / 4 : left);
+}
+
+static void usage_add(struct usage *usage, uint64_t bytes) {
+    usage->count++;
+    usage->bytes += bytes;
 }
 
 /* Role quotas apply only at the switch, so staged definitions get a share of the state for each user instead. */
 static enum outcome_code parts_check(struct apply *a, uint64_t added) {
     const struct state *state = a->state;
     const struct deployment_part *part;
-    uint64_t own_count = 1, own_bytes = added, bytes = added;
-    for (uint64_t number = 0; (part = slab_next(&state->deployment_parts, number, &number)); number++) {
-        bool is_own = !strcmp(state_deployment(state, part->deployment)->user, user_of(a));
-        bytes += part->definitions.len;
-        own_bytes += is_own ? part->definitions.len : 0;
-        own_count += is_own;
-    }
-    if (slab_count(&state->deployment_parts) >= PARTS_MAX || (*user_of(a) && own_count > PARTS_MAX / 4))
-        return apply_refuse(a, TOO_MANY);
-    if (*user_of(a) && own_bytes > UNCOUNTED_PART_BYTES && own_bytes > state->config.state_bytes / 4)
-        return apply_refuse(a, "Your deployments in progress take a quarter of state_bytes: wait until some have "
+    struct usage own = {1, added}, others = {0};
+    for (uint64_t number = 0; (part = slab_next(&state->deployment_parts, number, &number)); number++)
+        usage_add(strcmp(state_deployment(state, part->deployment)->user, user_of(a)) ? &others : &own,
+                  part->definitions.len);
+    if (exceeds_share(a, own.count, others.count, PARTS_MAX)) return apply_refuse(a, TOO_MANY);
+    if (own.bytes > UNCOUNTED_PART_BYTES && exceeds_share(a, own.bytes, others.bytes, state->config.state_bytes))
+        return apply_refuse(a, "Your deployments in progress exceed your share of state_bytes: wait until some have "
                                "finished, or raise it (conclave config set)");
-    const char *full =
-        bytes > UNCOUNTED_PART_BYTES ? growth_refusal(state, NULL, bounds_count(RECORD_DEPLOYMENT_PART, added)) : NULL;
+    const char *full = own.bytes + others.bytes > UNCOUNTED_PART_BYTES
+                           ? growth_refusal(state, NULL, bounds_count(RECORD_DEPLOYMENT_PART, added))
+                           : NULL;
     return full ? apply_refuse(a, "%s", full) : OUTCOME_OK;
 }
 
-/* One user gets a quarter of the limits. Without users, everything belongs to the user "". */
 static enum outcome_code limits_check(struct apply *a, const Conclave__Log__DeploymentSubmit *c, uint64_t added) {
-    const struct state *state = a->state;
-    uint64_t own_count = !c->has_number, own_bytes = added, bytes = added;
-    for (const struct deployment_record *d = NULL; (d = state_deployment_next(state, d ? d->number : 0));) {
-        bool is_own = deployment_is_active(d) && !strcmp(d->user, user_of(a));
-        bytes += deployment_is_active(d) ? deployment_bytes(d) : 0;
-        own_bytes += is_own ? deployment_bytes(d) : 0;
-        own_count += is_own;
-    }
-    bool exceeds_share = own_count > DEPLOYMENTS_OF_USER_MAX || own_bytes > DEPLOYMENTS_BYTES_MAX / 4;
-    if (state->deployments_active + !c->has_number > DEPLOYMENTS_ACTIVE_MAX || bytes > DEPLOYMENTS_BYTES_MAX ||
-        (*user_of(a) && exceeds_share))
+    struct usage own = {!c->has_number, added}, others = {0};
+    for (const struct deployment_record *d = NULL; (d = state_deployment_next(a->state, d ? d->number : 0));)
+        if (deployment_is_active(d)) usage_add(strcmp(d->user, user_of(a)) ? &others : &own, deployment_bytes(d));
+    if ((!c->has_number && exceeds_share(a, own.count, others.count, DEPLOYMENTS_ACTIVE_MAX)) ||
+        exceeds_share(a, own.bytes, others.bytes, DEPLOYMENTS_BYTES_MAX))
         return apply_refuse(a, TOO_MANY);
     return c->definitions.len ? parts_check(a, c->definitions.len) : OUTCOME_OK;
 }
@@ -115,13 +122,15 @@ static enum outcome_code submit_check(struct apply *a, const Conclave__Log__Depl
 
 static struct deployment_record *deployment_add(struct apply *a, const Conclave__Log__DeploymentSubmit *c) {
     struct state *state = a->state;
-    ended_deployments_drop(state);
+    /* A user's own records go first, so that a busy user does not take the status from the others' clients. */
+    if (*user_of(a))
+        ended_deployments_drop(state, user_of(a), (struct usage){DEPLOYMENTS_MAX / 4, DEPLOYMENTS_BYTES_MAX / 4});
+    ended_deployments_drop(state, NULL, (struct usage){DEPLOYMENTS_MAX, DEPLOYMENTS_BYTES_MAX});
     struct deployment_record *d = record_put(state, RECORD_DEPLOYMENT, ++state->deployment_last);
     d->ticket = c->ticket ? c->ticket : ++state->ticket_last;
     d->phase = DEPLOY_STAGING;
     d->created_wall_ms = a->wall_ms;
     text_set(&d->user, user_of(a));
-    text_set(&d->source, c->source);
     state->deployments_active++;
     return d;
 }
@@ -129,7 +138,7 @@ static struct deployment_record *deployment_add(struct apply *a, const Conclave_
 enum outcome_code apply_deployment_submit(struct apply *a, const Conclave__Log__DeploymentSubmit *c) {
     if (submit_check(a, c) != OUTCOME_OK) return OUTCOME_REFUSED;
     struct deployment_record *d = c->has_number ? deployment_change(a->state, c->number) : deployment_add(a, c);
-    if (!deployment_size(d)) text_set(&d->role, c->role);
+    if (!deployment_size(d) || !*d->source) deployment_stack_set(a->state, d, c->role, c->source);
     if (c->definitions.len) {
         struct deployment_part *part = record_put(a->state, RECORD_DEPLOYMENT_PART, ++a->state->deployment_part_last);
         part->deployment = d->number;

@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "scheduler/state/state_private.h"
+#include "scheduler/state/volumes/volume_change.h"
 #include "services/spec/service_history.h"
 
 const struct deployment_record *state_deployment(const struct state *state, uint64_t number) {
@@ -23,13 +24,50 @@ const struct deployment_part *deployment_part_next(const struct state *state, ui
     return part;
 }
 
+struct stack_key {
+    const char *role, *stack;
+};
+
+static uint64_t key_hash(struct stack_key key) {
+    return family_hash(key.role, key.stack);
+}
+
+static bool has_key(const void *state, const void *wanted, uint64_t number) {
+    const struct deployment_record *d = state_deployment(state, number);
+    const struct stack_key *key = wanted;
+    return !strcmp(d->role, key->role) && !strcmp(d->source, key->stack);
+}
+
 const struct deployment_record *stack_active_deployment(const struct state *state, const char *role,
                                                         const char *stack) {
-    const struct deployment_record *found = NULL;
-    for (const struct deployment_record *d = NULL;
-         state->deployments_active && (d = state_deployment_next(state, d ? d->number : 0));)
-        if (deployment_is_active(d) && !strcmp(d->source, stack) && !strcmp(d->role, role)) found = d;
-    return found;
+    const struct stack_key key = {role, stack};
+    return state_deployment(state, map_get(&state->deployment_stacks, key_hash(key), has_key, state, &key));
+}
+
+static void index_add(struct state *state, const struct deployment_record *d) {
+    if (!deployment_is_active(d) || !*d->source) return;
+    const struct deployment_record *known = stack_active_deployment(state, d->role, d->source);
+    const uint64_t hash = key_hash((struct stack_key){d->role, d->source});
+    if (!known)
+        map_put(&state->deployment_stacks, hash, d->number);
+    else if (known->number < d->number)
+        map_change(&state->deployment_stacks, hash, known->number, d->number);
+}
+
+/* An earlier deployment of the same stack takes its place. */
+static void index_remove(struct state *state, const struct deployment_record *d) {
+    const struct stack_key key = {d->role, d->source};
+    if (!map_drop(&state->deployment_stacks, key_hash(key), d->number)) return;
+    for (const struct deployment_record *other = NULL;
+         (other = state_deployment_next(state, other ? other->number : 0)) && other->number < d->number;)
+        if (deployment_is_active(other) && has_key(state, &key, other->number)) index_add(state, other);
+}
+
+void deployment_stack_set(struct state *state, struct deployment_record *d, const char *role, const char *source) {
+    index_remove(state, d);
+    text_set(&d->role, role);
+    text_set(&d->source, source);
+    index_add(state, d);
 }
 
 const char *stack_phase_name(const struct state *state, const char *role, const char *stack) {
@@ -100,6 +138,7 @@ void deployment_phase_enter(struct state *state, struct deployment_record *d, en
     d->phase = d->failed_phase ? DEPLOY_FAILED : DEPLOY_DONE;
     d->ended_ms = state->cluster_ms;
     state->deployments_active--;
+    index_remove(state, d);
 }
 
 static bool has_stopped_services(const struct deployment_record *d) {
@@ -122,6 +161,12 @@ void deployments_begin_incarnation(struct state *state) {
                             "the cluster was restored from a backup");
 }
 
+const char *deployments_link(struct state *state) {
+    for (const struct deployment_record *d = NULL; (d = state_deployment_next(state, d ? d->number : 0));)
+        index_add(state, d);
+    return deployments_fault(state);
+}
+
 const char *deployments_fault(const struct state *state) {
     const struct deployment_part *part;
     uint64_t active = 0;
@@ -130,6 +175,9 @@ const char *deployments_fault(const struct state *state) {
         if (d->phase < DEPLOY_STAGING || d->phase > DEPLOY_FAILED || d->failed_phase >= DEPLOY_RELEASING ||
             has_failed != (d->failed_phase != 0) || d->entries.len % DEPLOYMENT_ENTRY_BYTES || !d->ticket)
             return "a deployment is malformed";
+        const struct deployment_record *latest = stack_active_deployment(state, d->role, d->source);
+        if (latest ? !deployment_is_active(latest) : deployment_is_active(d) && *d->source)
+            return "the index of active deployments is wrong";
         active += deployment_is_active(d);
     }
     for (uint64_t number = 0; (part = slab_next(&state->deployment_parts, number, &number)); number++) {

@@ -11,7 +11,6 @@
 
 #define DEPLOYMENTS_LEVEL       6
 #define DEPLOYMENTS_ACTIVE_MAX  1024
-#define DEPLOYMENTS_OF_USER_MAX 256 /* active ones */
 #define DEPLOYMENTS_MAX         2048
 #define DEPLOYMENTS_BYTES_MAX   (32u << 20) /* of all records, without their definitions */
 #define DEPLOYMENT_KEEP_MS      600000      /* after its end */
@@ -116,12 +115,15 @@ const char *deployment_phase_name(uint32_t phase);
 /* ---- for apply and tables.h ---- */
 
 void deployment_entry_set(struct deployment_record *d, uint32_t index, struct deployment_entry entry);
+/* Sets the stack that shows the deployment's phase. `source` may be NULL. */
+void deployment_stack_set(struct state *state, struct deployment_record *d, const char *role, const char *source);
 /* Enters a later phase, and drops the definitions once they are no longer needed. */
 void deployment_phase_enter(struct state *state, struct deployment_record *d, enum deployment_phase phase);
 /* Keeps the first failure, and lets the leader release what it has stopped. */
 void deployment_fail(struct state *state, struct deployment_record *d, const char *failure);
 /* A restored cluster must not go on with what was being deployed or removed at the time of its backup. */
 void deployments_begin_incarnation(struct state *state);
+const char *deployments_link(struct state *state);
 const char *deployments_fault(const struct state *state);
 
 #endif
