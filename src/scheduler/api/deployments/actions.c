@@ -280,10 +280,14 @@ bool actions_advance(struct run *r, bool early) {
     struct review v = {r, memset(run_step_memory(r, size), 0, size), .limit_ms = WAIT_MIN_MS};
     const char *failed = NULL;
     bool waits = false;
-    for (uint32_t i = 0; i < size; i++) {
+    for (uint32_t k = 0; k < size; k++) {
+        const uint32_t i = (r->position + k) % size; /* A turn begins where the last step was taken. */
         const IntentService *wanted = r->intent->services[i];
         if (early && !wanted->early) continue;
-        if (is_action_open(r, i) && action_advance(&v, i)) return false;
+        if (is_action_open(r, i) && action_advance(&v, i)) {
+            r->position = i;
+            return false;
+        }
         enum readiness readiness = early ? readiness_of(&v, i) : MET;
         waits |= is_action_open(r, i) || readiness == PENDING;
         if (!failed && (readiness == UNMET || (run_marks(r, i) & MARK_SKIPPED))) failed = wanted->name;

@@ -277,9 +277,26 @@ static void stop_send(struct run *r, uint32_t entry, const struct service *servi
 }
 
 /* The planner stops dependents first. A stop with a grace period signals at once, so that order is kept here. */
+static bool keeps_stop_order(const struct run *r) {
+    return r->intent->has_grace_ms && !r->intent->unordered;
+}
+
+/* Sends the next stop, without passing the earlier ones again. Returns false if none is left. */
+static bool stops_advance(struct run *r) {
+    for (; r->position < size_of(r); r->position++) {
+        const uint32_t entry = size_of(r) - 1 - r->position;
+        const struct service *service = run_service(r, entry);
+        if (!service || !is_stopped_first(r, entry) || (run_marks(r, entry) & (MARK_STOP_SENT | MARK_STOPPED)))
+            continue;
+        stop_send(r, entry, service);
+        return true;
+    }
+    return false;
+}
+
 static bool *awaited_find(struct run *r) {
     bool *awaited = memset(run_step_memory(r, size_of(r)), 0, size_of(r));
-    for (uint32_t i = 0; r->intent->has_grace_ms && !r->intent->unordered && i < size_of(r); i++) {
+    for (uint32_t i = 0; keeps_stop_order(r) && i < size_of(r); i++) {
         const struct service *service = run_service(r, i);
         if (!service || !is_stopped_first(r, i) || (run_marks(r, i) & MARK_STOPPED)) continue;
         const Conclave__Services__Spec *spec = state_version(r->state, service->version)->parsed;
@@ -299,6 +316,7 @@ static bool only_stops(const struct run *r) {
 }
 
 static bool stopping_advance(struct run *r) {
+    if (!keeps_stop_order(r) && stops_advance(r)) return false;
     const bool *awaited = awaited_find(r);
     uint32_t *stopped = run_step_memory(r, size_of(r) * sizeof *stopped), count = 0, unsent = NO_ENTRY;
     struct ending ending = {0};
