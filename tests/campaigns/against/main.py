@@ -16,11 +16,13 @@ sys.path[:1] = [str(HERE.parent), str(HERE.parents[1] / "lib")]
 import releases
 from claims import need_root
 from cluster import BINARY
+from results import RUNS
 
 from against.actions import ACTIONS
 from against.application import FEATURES
 from against.campaign import campaign_of
 from against.plan import LENGTH, Plan, draw
+from against.records import Program
 
 COMMITS = [release.commit for release in releases.GUARDED]
 COMMIT_OF_VERSION = {release.version: release.commit for release in releases.GUARDED}
@@ -49,6 +51,7 @@ def parse() -> argparse.Namespace:
     add("release", type=commit_of, choices=COMMITS, metavar="REV", help="a commit or version in releases.tsv")
     add("--subject", type=commit_of, metavar="REV|PATH", help="the program to judge (default: this tree)")
     add("--client", type=commit_of, choices=COMMITS, metavar="REV", help="the old client (default: the last but one)")
+    add("--keep-client", action="store_true", help="run every command with the release's client, on both clusters")
     add("--seed", type=int, default=1, metavar="N", help="the first seed (default: 1)")
     add("--actions", type=positive, default=100, metavar="N", help="compare at least this many actions (default: 100)")
     add("--only", type=names, default=[], metavar="NAME,...", help="use only these actions; force these features")
@@ -67,11 +70,23 @@ def plans(options: argparse.Namespace, skipped: int, actions: int) -> list[Plan]
     return [draw(options.seed + skipped + index, options.only) for index in range(math.ceil(actions / LENGTH))]
 
 
+def with_client_of(release: str, subject: str) -> str:
+    """Returns a script that runs the subject's daemons and the release's commands."""
+    directory = RUNS / "against" / "kept-client"
+    daemons, client = Program(subject, directory), Program(release, directory)
+    script = directory / f"{daemons.digest}-{client.digest}"
+    lines = "#!/bin/sh", f'case $1 in master|agent) exec "{daemons.path}" "$@";; esac', f'exec "{client.path}" "$@"'
+    script.write_text("\n".join(lines))
+    return str(script)
+
+
 def main() -> int:
     options = parse()
     need_root("campaign_against", "network and PID namespaces")
     programs = options.release, options.subject, options.client
     paths = [releases.program(one) if one in COMMITS else one for one in programs]
+    if options.keep_client:
+        paths[1] = with_client_of(paths[0], paths[1])
     with campaign_of(options.release, paths, options.jobs, options.fresh) as campaign:
         if options.record:
             with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:

@@ -34,7 +34,7 @@ class Program:
         content = pathlib.Path(path).read_bytes()
         self.digest = digest(content)
         self.path = scratch / self.digest / "conclave"
-        self.path.parent.mkdir(exist_ok=True)
+        self.path.parent.mkdir(parents=True, exist_ok=True)
         self.path.write_bytes(content)
         self.path.chmod(0o755)
 
