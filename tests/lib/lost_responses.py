@@ -70,7 +70,7 @@ class LossyTestbed(Testbed):
 
         def on_loss(loss: Loss) -> None:
             self.restart_leader()
-            is_main = actions and "/deployments" not in loss.name and len(self.proxy.losses) > step.skips
+            is_main = actions and not loss.name.endswith("/deployments") and len(self.proxy.losses) > step.skips
             self.bash(actions.pop() if is_main else "conclave role set other --weight $((RANDOM + 1))")
 
         began = time.monotonic()

@@ -5,5 +5,6 @@ target_link_options(conclave_mutant PRIVATE
   LINKER:--wrap=fence_judge,--wrap=hello_make,--wrap=replica_read,--wrap=state_admit,--wrap=state_apply
   LINKER:--wrap=replica_clock_agreed,--wrap=services_begin_incarnation,--wrap=dns_cache_get,--wrap=spec_read
   LINKER:--wrap=state_follow,--wrap=volume_install,--wrap=apply_service_restart,--wrap=deployment_put_check
-  LINKER:--wrap=service_health_of,--wrap=http_reply_text,--wrap=caller_runs,--wrap=interface_remove)
+  LINKER:--wrap=service_health_of,--wrap=http_reply_text,--wrap=caller_runs,--wrap=interface_remove
+  LINKER:--wrap=run_wait)
 set_target_properties(conclave_mutant PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")

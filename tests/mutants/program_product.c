@@ -8,6 +8,7 @@
 #include "agent/volumes/disk/place.h"
 #include "net/http.h"
 #include "program.h"
+#include "scheduler/api/deployments/run.h"
 #include "scheduler/apply/services/apply_stacks.h"
 #include "wire/health/services.h"
 #include "wire/rights.h"
@@ -32,6 +33,12 @@ enum outcome_code __wrap_apply_service_restart(struct apply *a, const Conclave__
 WRAPPED(deployment_put_check);
 enum outcome_code __wrap_deployment_put_check(struct apply *a, const Conclave__Log__ServicePut *c, struct bytes spec) {
     return mutant("tickets-ignored") ? OUTCOME_OK : __real_deployment_put_check(a, c, spec);
+}
+
+WRAPPED(run_wait);
+uint64_t __wrap_run_wait(struct run *r, uint64_t progress) {
+    uint64_t waited_ms = __real_run_wait(r, progress);
+    return mutant("uploads-stay") && r->phase == DEPLOY_STAGING ? 0 : waited_ms;
 }
 
 WRAPPED(service_health_of);

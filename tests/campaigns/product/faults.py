@@ -66,13 +66,28 @@ def cut_link(turn: Turn) -> Iterator[bool]:
     yield True
 
 
+def leader_in_phase(turn: Turn) -> Any:
+    """Returns the leader's machine once a stack is in a phase of a deployment, or None if the round ends first."""
+    trial, passed = turn.trial, turn.pick((), ("staging",), ("staging", "checking"), ("staging", "deploying"))
+    while not trial.lanes_done.wait(0.05):
+        phases = {one.get("stack_phase") for one in trial.get("services").get("services", [])}
+        if found := phases - {None, *passed}:
+            trial.note(f"# {turn.label} A deployment is in the phase {min(found)}.")
+            address = trial.bed.leader().partition(":")[0]
+            return next((machine for machine in trial.hosts.masters if machine.address == address), None)
+    return None
+
+
 @fault(weight=2, harmless=True)  # docs/OPERATING.md#restart-a-master, and AGENTS_SILENT in docs/ALARMS.md
 def killed_process(turn: Turn) -> Iterator[bool]:
-    process = turn.pick("master", "agent")
+    process = turn.pick("master", "master", "agent")
     if process == "agent":
         for stack in turn.trial.stacks.values():
             stack.disrupt(rules.Guarantee.WEB)  # The agent is the name server of its containers.
-    apply(turn, victim(turn, process), "kill", process)
+    leader = leader_in_phase(turn) if process == "master" and turn.rng.random() < 0.8 else None
+    if leader:
+        turn.trial.faulty.add(leader.name)
+    apply(turn, leader or victim(turn, process), "kill", process)
     yield False
 
 

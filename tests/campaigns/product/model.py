@@ -7,7 +7,7 @@ from collections.abc import Callable, Hashable
 
 from product.applications import Application, Release
 
-RULES = ("data", "success", "order", "truth", "availability", "remedies", "separation", "cleanup")
+RULES = ("data", "success", "order", "completion", "truth", "availability", "remedies", "separation", "cleanup")
 
 
 class Violation(Exception):

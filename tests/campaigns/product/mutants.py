@@ -14,6 +14,7 @@ MUTANTS = {
     "data": ("move-loses-file", "move-volume,db"),
     "success": ("restart-ignored", "restart,scale"),
     "order": ("tickets-ignored", "deploy,stack-rollback,build"),
+    "completion": ("uploads-stay", "deploy,killed-client,secret"),
     "truth": ("problems-hidden", "deploy-exiting"),
     "availability": ("update-stops-all", "deploy,restart"),
     "remedies": ("advice-outdated", "wrong-role,remove-in-use,db"),

@@ -93,6 +93,12 @@ def settle(trial: Trial, stack: Stack) -> None:
         stack.disrupt(Guarantee.WEB)
 
 
+def check_completed(trial: Trial, stack: Stack, allowed: tuple[str, ...]) -> None:
+    """A deployment is finished or undone without its client."""
+    if phases := {one.get("stack_phase") for one in trial.services(stack).values()} - {None, *allowed}:
+        raise Violation("completion", f"a deployment stays in the phase {min(phases)}", describe(trial, stack))
+
+
 def check_untouched(trial: Trial, stack: Stack) -> None:
     if stack.fingerprint and (now := trial.fingerprint(stack)) != stack.fingerprint:
         raise Violation("separation", "a stack changed without its users", f"from {stack.fingerprint} to {now}")

@@ -168,6 +168,8 @@ class Runner:
 
     def judge_stack(self, stack: Stack) -> None:
         rules.check_untouched(self.trial, stack)
+        # Uploads expire after a minute, and a bad release waits for its own deadline.
+        self.trial.eventually(lambda: rules.check_completed(self.trial, stack, ("staging", "deploying")))
         rules.settle(self.trial, stack)
         self.trial.eventually(lambda: rules.check_views(self.trial, stack))
 
@@ -176,6 +178,7 @@ class Runner:
         if not stack.promised:
             repair(Turn(self.trial, Step(0, "last-deployment")).on_behalf_of(stack, "z"))
             rules.settle(self.trial, stack)
+        self.trial.eventually(lambda: rules.check_completed(self.trial, stack, ("deploying",)))
         stack.withdraw()
         self.trial.clients[stack.app.name].stopping.set()
 

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from product.applications import Application, Release, compose_file, image_archive, write_checkout
 from product.catalog import ACTIONS
-from product.interference import OneLoss
+from product.interference import OneKill, OneLoss
 from product.model import Fact, Outcome, Stack, Violation
 from product.trial import Trial
 
@@ -150,6 +150,8 @@ class Turn:
             outcome = self._overlap(line, builds)
         elif self.trial.calm and (self.step.rival or self.step.client_fault == "lost-response"):
             outcome = self._lose_response(line)
+        elif self.step.client_fault == "killed-client" and self.trial.calm and self.rng.random() < 0.7:
+            outcome = self._kill_at_request(line)
         elif self.step.client_fault == "killed-client":
             outcome = self.attempt(line, self._kill)
         else:
@@ -182,6 +184,20 @@ class Turn:
             process.kill()
             self.strict = False
             self.trial.note(f"# The client of step {self.label} is killed after {seconds} s.")
+
+    def _kill_at_request(self, line: str) -> Outcome:
+        def on_start(process: Process) -> None:
+            proxy.client = process
+            proxy.lock.release()
+
+        with OneKill(self.trial, self.pick(0, 1, 1, 2, 3, 3, 4, 5, 6, 7)) as proxy:
+            proxy.lock.acquire()
+            try:
+                outcome = self.attempt(line, on_start, CONCLAVE_MASTERS=proxy.address)
+            finally:
+                proxy.shutdown()
+        self.strict &= not proxy.has_killed
+        return outcome
 
     def _run_rival(self, strict: bool = False) -> None:
         if not self.step.rival:
