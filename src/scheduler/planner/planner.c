@@ -20,6 +20,7 @@ struct planner *planner_new(const struct planner_view *view) {
     slab_init(&p->slots, sizeof(struct slot_note));
     slab_init(&p->silent, sizeof(uint64_t));
     slab_init(&p->standby_needs, sizeof(struct resources));
+    slab_init(&p->handovers, sizeof(struct handover));
     suspects_init(p);
     slab_init(&p->zoned_slots, sizeof(uint64_t));
     slab_init(&p->grouped_slots, 2 * sizeof(struct grouped_copy));
@@ -167,6 +168,7 @@ void planner_lead(struct planner *p, bool leads) {
     slab_done(&p->slots);
     slab_done(&p->silent);
     standby_needs_clear(p);
+    handovers_clear(p);
     slab_done(&p->grouped_slots);
     bits_clear(&p->due);
     bits_clear(&p->mounting);
@@ -220,6 +222,7 @@ static bool volumes_due(const struct planner *p) {
 
 bool planner_busy(const struct planner *p) {
     if (p->reservations_loading || p->reservations_stale || zones_due(p) || room_requests_due(p)) return true;
+    if (handovers_due(p)) return true;
     return (p->due.count > 0 && p->under_way < PLANNER_UNDER_WAY_MAX) || reminder_due(p) || volumes_due(p);
 }
 

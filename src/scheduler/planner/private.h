@@ -137,6 +137,14 @@ struct service_note {
     struct reminder reminder;
 };
 
+struct handover { /* slot_reservations.c */
+    uint64_t deployment, service;
+    uint32_t agent;
+    struct resources_need need;
+    uint64_t until_ms; /* it expires then, unless its deployment is still in progress */
+    uint64_t taken_ms; /* since when its slot has waited for a launch; 0: no slot wants it */
+};
+
 struct planner {
     struct planner_view view;
     struct planner_now now;
@@ -189,6 +197,9 @@ struct planner {
     } zone_tally;
 
     struct slab_table grouped_slots; /* struct grouped_copy[2]: what a slot's copy and its old one count for */
+
+    struct slab_table handovers; /* struct handover, by the slot that has its reservation */
+    uint64_t handovers_ms;       /* when they are reviewed next */
 
     /* These outlive the term. */
     bool reservations_stale; /* those behind `reservation_at` are derived anew */
@@ -295,6 +306,10 @@ enum step global_step(const struct planner *p, const struct service_note *note, 
 /* slot_reservations.c */
 void reservation_follow(struct planner *p, uint64_t slot);
 void reservations_run(struct planner *p);
+/* The slot is about to ask for a machine, and takes what its stack's deployment has freed. */
+void handover_take(struct planner *p, const struct slot *slot);
+bool handovers_due(const struct planner *p);
+void handovers_clear(struct planner *p);
 
 /* zone_spread.c */
 void zones_reset(struct planner *p); /* no service has a note */

@@ -4,14 +4,24 @@
  *
  * A reservation follows from the slot's record, and is set as the command is applied that ends the copy. So the pool
  * never sees those resources as free, and every master has the reservations. A slot that writes a volume has
- * pinned_slots_subtract. */
+ * pinned_slots_subtract.
+ *
+ * What a deployment frees by stopping a service before its switch stays reserved as a handover, until that slot or
+ * another one of the stack launches a copy with it. Only the leader has those. */
 #include "scheduler/planner/global.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/services/deployments.h"
 #include "scheduler/state/services/displaced.h"
 #include "scheduler/state/services/setup_steps.h"
+#include "scheduler/state/services/stacks.h"
+#include "scheduler/state/volumes/homes.h"
+
+#define HANDOVERS_MAX      1024
+#define HANDOVER_REVIEW_MS 250
+#define HANDOVER_GRACE_MS  3000 /* after its deployment, and for the launch of a slot that has taken it */
 
 /* The version that the service returns to if its update fails, or is returning to; NULL: none. */
 static const struct version *way_back(const struct state *state, const struct service *service) {
@@ -87,10 +97,136 @@ static bool room_reserve(struct planner *p, const struct slot *slot) {
     return true;
 }
 
+/* ---- handovers ---- */
+
+static struct handover *handover_add(struct planner *p, const struct slot *slot, uint64_t deployment, uint32_t agent) {
+    struct handover *h = slab_put(&p->handovers, slot->number);
+    *h = (struct handover){deployment, slot->service, agent, .until_ms = p->now.mono_ms + HANDOVER_GRACE_MS};
+    resources_need_raise(&h->need, &state_version(p->view.state, slot->version)->policy.need);
+    return h;
+}
+
+static void handover_drop(struct planner *p, uint64_t number) {
+    struct handover *h = slab_get(&p->handovers, number);
+    resources_need_done(&h->need);
+    slab_drop(&p->handovers, number);
+    pool_slot_release(p->view.pool, number);
+}
+
+/* Returns NULL unless a deployment has just stopped the slot's copy, and will start the service or its successor. */
+static struct handover *handover_begin(struct planner *p, const struct slot *slot) {
+    const struct state *state = p->view.state;
+    const struct service *service = state_service(state, slot->service);
+    if (!p->leads || !service->stopped || service->job || slot->task || slot->old_task || !slot->end0) return NULL;
+    const struct deployment_record *d = stack_active_deployment(state, service_role(state, service), service->source);
+    if (!d || d->phase != DEPLOY_STOPPING || !deployment_awaits_switch(state, d)) return NULL;
+    const struct task *end = slot_end(state, slot, 0);
+    if (end->changed_wall_ms < d->created_wall_ms || slab_count(&p->handovers) >= HANDOVERS_MAX) return NULL;
+    return state_agent(state, end->agent) ? handover_add(p, slot, d->number, end->agent) : NULL;
+}
+
+/* Returns whether the slot, which may be gone, has a handover. A job only borrows one, for the services behind it. */
+static bool handover_follow(struct planner *p, uint64_t number) {
+    const struct slot *slot = state_slot(p->view.state, number);
+    struct handover *h = slab_get(&p->handovers, number);
+    if (!h && slot) h = handover_begin(p, slot);
+    if (!h) return false;
+    if (!slot || !slot->task) {
+        pool_slot_reserve(p->view.pool, number, h->service, h->agent, &h->need);
+    } else if (state_service(p->view.state, slot->service)->job) {
+        h->taken_ms = 0;
+        pool_slot_release(p->view.pool, number);
+    } else {
+        handover_drop(p, number);
+        return false;
+    }
+    return true;
+}
+
+/* Returns how well a handover suits the slot, or 0 if the slot cannot have it. */
+static unsigned handover_rank(const struct planner *p, uint64_t holder, const struct slot *slot) {
+    const struct state *state = p->view.state;
+    const struct handover *h = slab_get(&p->handovers, holder);
+    const struct deployment_record *d = state_deployment(state, h->deployment);
+    const struct service *service = state_service(state, slot->service);
+    const struct version *version = state_version(state, slot->version);
+    const struct agent *agent = state_agent(state, h->agent);
+    if (h->taken_ms || !pool_slot_agent(p->view.pool, holder) || !d || !agent) return 0;
+    if (strcmp(d->source, service->source) != 0 || strcmp(d->role, service_role(state, service)) != 0) return 0;
+    if (agent->status != AGENT_ACTIVE || agent_drains(agent) || !could_run(version, agent)) return 0;
+    return 1 + (h->service == slot->service) + 2 * resources_contains(&h->need.amounts, &version->policy.need.amounts) +
+           4 * agent_has_volume_of(state, agent, version);
+}
+
+void handover_take(struct planner *p, const struct slot *slot) {
+    struct handover *own = slab_get(&p->handovers, slot->number);
+    uint64_t best = 0;
+    unsigned best_rank = 0;
+    if (own && !own->taken_ms) own->taken_ms = p->now.mono_ms;
+    if (own || slot->task || slot->old_task || pool_slot_agent(p->view.pool, slot->number)) return;
+    for (uint64_t holder = 0; slab_next(&p->handovers, holder + 1, &holder); p->work--) {
+        unsigned rank = handover_rank(p, holder, slot);
+        if (rank <= best_rank) continue;
+        best = holder;
+        best_rank = rank;
+    }
+    if (!best) return;
+    const struct handover *old = slab_get(&p->handovers, best);
+    own = handover_add(p, slot, old->deployment, old->agent);
+    own->taken_ms = p->now.mono_ms;
+    if (state_service(p->view.state, slot->service)->job) resources_need_raise(&own->need, &old->need);
+    handover_drop(p, best);
+    (void)handover_follow(p, slot->number);
+}
+
+static bool is_deploying(const struct state *state, const struct deployment_record *d) {
+    const struct stack_record *stack = d ? state_stack(state, d->role, d->source) : NULL;
+    const struct revision *latest = stack ? stack_latest(stack) : NULL;
+    return d && (deployment_is_active(d) || (latest && latest->ticket == d->ticket && revision_in_progress(latest)));
+}
+
+bool handovers_due(const struct planner *p) {
+    return slab_count(&p->handovers) && p->now.mono_ms >= p->handovers_ms;
+}
+
+/* If a slot cannot launch with its handover, the others of its deployment may be in its way, so they all go. */
+static void handovers_review(struct planner *p) {
+    const uint64_t now_ms = p->now.mono_ms;
+    struct bits blocked = {0};
+    struct handover *h;
+    p->handovers_ms = now_ms + HANDOVER_REVIEW_MS;
+    for (uint64_t number = 0; (h = slab_next(&p->handovers, number + 1, &number));) {
+        if (is_deploying(p->view.state, state_deployment(p->view.state, h->deployment)))
+            h->until_ms = now_ms + HANDOVER_GRACE_MS;
+        if (h->taken_ms && now_ms >= h->taken_ms + HANDOVER_GRACE_MS) (void)bits_add(&blocked, h->deployment);
+    }
+    for (uint64_t number = 0; (h = slab_next(&p->handovers, number + 1, &number));) {
+        if (now_ms < h->until_ms && !bits_has(&blocked, h->deployment)) continue;
+        handover_drop(p, number);
+        const struct slot *slot = state_slot(p->view.state, number);
+        struct service_note *note = slot ? slab_get(&p->services, slot->service) : NULL;
+        if (note) slot_mark(p, note, number);
+    }
+    bits_clear(&blocked);
+}
+
+/* The pool may be gone already, so the next pass releases the reservations. */
+void handovers_clear(struct planner *p) {
+    struct handover *h;
+    for (uint64_t number = 0; (h = slab_next(&p->handovers, number + 1, &number));) {
+        resources_need_done(&h->need);
+        p->reservations_stale = true;
+        p->reservation_at = 0;
+    }
+    slab_done(&p->handovers);
+}
+
+/* ---- following the slots ---- */
+
 void reservation_follow(struct planner *p, uint64_t number) {
     const struct state *state = p->view.state;
     const struct slot *slot = state_slot(state, number);
-    if (room_reserve(p, slot)) return;
+    if (handover_follow(p, number) || room_reserve(p, slot)) return;
     const struct agent *agent = reservation_agent(p, slot);
     struct resources_need need = {0};
     bool has_copy_there = false;
@@ -122,6 +258,7 @@ static void reservations_load(struct planner *p) {
 
 void reservations_run(struct planner *p) {
     if (p->reservations_loading) reservations_load(p);
+    if (handovers_due(p)) handovers_review(p);
     for (; p->reservations_stale && p->work > 0; p->work--) {
         p->reservation_at = pool_slot_after(p->view.pool, p->reservation_at);
         p->reservations_stale = p->reservation_at != 0;

@@ -364,6 +364,7 @@ static bool follows_replica(const struct state *state, const struct slot *slot) 
 
 bool want_join(struct planner *p, struct service_note *note, const struct slot *slot, const struct agent *home,
                uint32_t pulled_on) {
+    handover_take(p, slot);
     struct want like = {.version = state_version(p->view.state, slot->version),
                         .kind = slot->task         ? WANT_STAND_IN
                                 : slot->replace_ms ? WANT_SUCCESSOR
