@@ -519,6 +519,39 @@ static enum outcome_code switch_with(uint64_t ticket, Conclave__Log__DeploymentS
     return user_apply(&command);
 }
 
+static void a_later_stop_keeps_a_deployment_from_starting_the_service(void **unused) {
+    (void)unused;
+    deploy("web", "v1", false);
+    const struct service *web = state_service_by_name(rig.w.state, "web");
+    const struct deployment_record *d = submitted(DEPLOY_CHECKING), *other = submitted(DEPLOY_CHECKING);
+    assert_int_equal(stop_with("web", STEP(.deployment = d->number, .phase = DEPLOY_STOPPING, ENTRY(0))), OUTCOME_OK);
+    assert_int_equal(stop_with("web", STEP(.deployment = other->number, .phase = DEPLOY_STOPPING)), OUTCOME_OK);
+    assert_int_equal(deployment_entry(d, 0).revision, web->revision); /* The other one would start it too. */
+    assert_int_equal(stop_with("web", NULL), OUTCOME_OK);
+    assert_int_not_equal(deployment_entry(d, 0).revision, web->revision);
+    assert_int_equal(DO(deployment_cancel, .deployment = d->number), OUTCOME_OK);
+    assert_int_equal(DO(deployment_cancel, .deployment = other->number), OUTCOME_OK);
+    assert_int_equal(stop_with("web", NULL), OUTCOME_NO_CHANGE);
+}
+
+static void a_restart_by_a_deployment_belongs_to_its_revision(void **unused) {
+    (void)unused;
+    deploy("web", "v1", false);
+    deploy("db", "v1", false);
+    const struct deployment_record *d = submitted(DEPLOY_DEPLOYING);
+    deployment.ticket = d->ticket;
+    deployment.atomic = true;
+    assert_int_equal(put("web", "v2"), OUTCOME_OK);
+    const struct revision *own = stack_latest(shop());
+    Conclave__Log__Command restart = *COMMAND(service_restart, .name = (char *)"db")->message;
+    restart.step = STEP(.deployment = d->number, .phase = DEPLOY_DEPLOYING, ENTRY(0), .marks = MARK_ACTED);
+    assert_int_equal(user_apply(&restart), OUTCOME_OK);
+    assert_true(own->status == REVISION_DEPLOYING && revision_find(rig.w.state, own, "db").changed);
+    restart.step = NULL;
+    assert_int_equal(user_apply(&restart), OUTCOME_OK);
+    assert_int_equal(own->status, REVISION_SUPERSEDED);
+}
+
 static void the_switch_puts_and_removes_in_one_command(void **unused) {
     (void)unused;
     const struct deployment_record *overtaken = submitted(DEPLOY_CHECKING);
@@ -727,6 +760,8 @@ int main(void) {
         TEST(the_phase_of_a_deployment_only_advances),
         TEST(a_stack_shows_its_latest_active_deployment),
         TEST(a_change_and_its_step_are_recorded_together),
+        TEST(a_later_stop_keeps_a_deployment_from_starting_the_service),
+        TEST(a_restart_by_a_deployment_belongs_to_its_revision),
         TEST(the_switch_puts_and_removes_in_one_command),
         TEST(a_failure_before_the_switch_drops_only_what_its_user_staged),
         TEST(a_cancellation_never_splits_the_switch),

@@ -235,17 +235,18 @@ static void retry_advance(struct run *r, uint32_t entry, const struct service *s
         run_mark(r, &entry, 1, MARK_ACTED, NULL);
 }
 
-static void action_skip(struct run *r, uint32_t entry, const char *dependency) {
+static void action_skip(struct run *r, uint32_t entry, const char *reason) {
     Report report = CONCLAVE__DEPLOYMENTS__REPORT__INIT;
-    const char *name = r->intent->services[entry]->name;
     char text[DEPLOYMENT_TEXT_MAX];
-    if (dependency)
-        (void)snprintf(text, sizeof text, "%s: not started, because its dependency %s has failed", name, dependency);
-    else
-        (void)snprintf(text, sizeof text, "%s: the service was removed", name);
+    (void)snprintf(text, sizeof text, "%s: %s", r->intent->services[entry]->name, reason);
     report.n_errors = 1;
     report.errors = (char *[]){text};
     run_mark(r, &entry, 1, MARK_SKIPPED, &report);
+}
+
+static bool was_stopped_by_another(const struct run *r, uint32_t entry, const struct service *service) {
+    const struct api_args condition = run_conditional(r, entry);
+    return service->stopped && condition.has_if_revision && condition.if_revision != service->revision;
 }
 
 static bool action_advance(struct review *v, uint32_t entry) {
@@ -253,15 +254,19 @@ static bool action_advance(struct review *v, uint32_t entry) {
     const IntentService *wanted = r->intent->services[entry];
     const struct service *service = run_service(r, entry);
     bool has_begun = run_marks(r, entry) & (MARK_ACTION_BEGUN | MARK_ACTION_RESUMED), waits = false;
-    if (!service) {
-        action_skip(r, entry, NULL);
+    if (!service || was_stopped_by_another(r, entry, service)) {
+        action_skip(r, entry,
+                    service ? "not started, because a later command has stopped it" : "the service was removed");
         return true;
     }
     for (size_t i = 0; !has_begun && i < wanted->n_after; i++) {
         uint32_t other = run_entry_find(r, wanted->after[i]);
         enum readiness readiness = other == NO_ENTRY ? MET : readiness_of(v, other);
         if (readiness == UNMET) {
-            action_skip(r, entry, wanted->after[i]);
+            char reason[200];
+            (void)snprintf(reason, sizeof reason, "not started, because its dependency %s has failed",
+                           wanted->after[i]);
+            action_skip(r, entry, reason);
             return true;
         }
         waits |= readiness == PENDING || awaits_port(r, service, wanted->after[i]);

@@ -560,7 +560,8 @@ static enum outcome_code service_end(struct apply *a, const char *name, const ui
     enum outcome_code code;
     const struct service *known = service_named(a, name, expected, &code);
     if (!known) return code;
-    if (known->stopped && !remove) return OUTCOME_NO_CHANGE;
+    /* A deployment starts a service again only if it has the revision that the deployment has left. */
+    if (known->stopped && !remove && !stop_overtakes_deployment(a, known)) return OUTCOME_NO_CHANGE;
     struct service *service = service_revise(a, known->number);
     update_abandon(a, service, "the service was stopped during the update");
     if (service->previous)

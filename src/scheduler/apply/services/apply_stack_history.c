@@ -7,6 +7,7 @@
 #include "base/name_set.h"
 #include "scheduler/apply/services/apply_stacks.h"
 #include "scheduler/state/points/rollback_data.h"
+#include "scheduler/state/services/deployments.h"
 #include "services/spec/service_history.h"
 
 #define COMMAND_STACKS_MAX 32 /* that get a revision from one command; each one costs a pass over all services */
@@ -320,6 +321,20 @@ static bool was_recorded(const struct stack_record *stack) {
     return stack && stack_latest(stack)->tally.touched && revision_in_progress(stack_latest(stack));
 }
 
+/* An action of a deployment, such as the restart of an unchanged service, is part of that deployment's revision. */
+static bool action_follow(struct apply *a, const struct stack_record *stack, const struct service *s) {
+    const Conclave__Log__DeploymentStep *step = a->outcome->command->message->step;
+    const struct deployment_record *d = step ? state_deployment(a->state, step->deployment) : NULL;
+    const struct revision *latest = stack_latest(stack);
+    if (!d || step->phase != DEPLOY_DEPLOYING || latest->ticket != d->ticket || !revision_in_progress(latest))
+        return false;
+    if (latest->action == REVISION_UP && strcmp(latest->user, d->user) != 0) return false;
+    if (!was_redefined(s)) return true;
+    revision_capture(a, revision_change(a->state, latest), &(struct map){0});
+    stack_settle(a, stack);
+    return true;
+}
+
 /* `left_stacks` has the numbers of the stacks that have been settled because a service moved out of them. */
 static void edit_follow(struct apply *a, const struct service *s, bool by_user, struct bits *left_stacks) {
     const struct version *wanted = state_version(a->state, s->version);
@@ -328,7 +343,7 @@ static void edit_follow(struct apply *a, const struct service *s, bool by_user, 
     if (version_stack_name(wanted) && !was_recorded(stack)) {
         if (removed && by_user && !s->replaced) {
             removal_follow(a, wanted);
-        } else if (stack) {
+        } else if (stack && !action_follow(a, stack, s)) {
             if (by_user && !removed && was_redefined(s)) stack_change(a->state, stack)->edited = true;
             /* An automatic rollback must not undo what an operator has done in the meantime. */
             bool intervenes = s->version != s->before.version || (s->stopped && !s->before.stopped);

@@ -70,6 +70,13 @@ void deployment_stack_set(struct state *state, struct deployment_record *d, cons
     index_add(state, d);
 }
 
+bool deployment_stages_secret(const struct state *state, const struct secret *secret) {
+    if (!secret->ticket || secret->uses) return false;
+    for (const struct deployment_record *d = NULL; (d = state_deployment_next(state, d ? d->number : 0));)
+        if (d->ticket == secret->ticket && d->phase <= DEPLOY_SWITCHING) return true;
+    return false;
+}
+
 const char *stack_phase_name(const struct state *state, const char *role, const char *stack) {
     const struct deployment_record *d = stack_active_deployment(state, role, stack);
     const struct stack_record *record = state_stack(state, role, stack);

@@ -7,6 +7,7 @@
 #ifndef CONCLAVE_SCHEDULER_STATE_SERVICES_DEPLOYMENTS_H
 #define CONCLAVE_SCHEDULER_STATE_SERVICES_DEPLOYMENTS_H
 
+#include "scheduler/state/secrets.h"
 #include "scheduler/state/services/services.h"
 
 #define DEPLOYMENTS_LEVEL       6
@@ -96,11 +97,18 @@ const struct deployment_record *state_deployment_next(const struct state *state,
 const struct deployment_part *deployment_part_next(const struct state *state, uint64_t deployment, uint64_t number);
 /* Returns the latest deployment of the stack that still has steps to take. */
 const struct deployment_record *stack_active_deployment(const struct state *state, const char *role, const char *stack);
+/* Whether a deployment that has not reached its switch has uploaded the secret. */
+bool deployment_stages_secret(const struct state *state, const struct secret *secret);
 /* Returns the name of the phase that the stack's change is in, or NULL if it is not being changed. */
 const char *stack_phase_name(const struct state *state, const char *role, const char *stack);
 
 static inline bool deployment_is_active(const struct deployment_record *d) {
     return d->phase < DEPLOY_DONE;
+}
+
+/* Before its switch, only a deployment that has definitions starts what it stops. */
+static inline bool deployment_awaits_switch(const struct state *state, const struct deployment_record *d) {
+    return deployment_part_next(state, d->number, 0) != NULL;
 }
 
 static inline uint32_t deployment_size(const struct deployment_record *d) {

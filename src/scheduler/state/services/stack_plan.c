@@ -11,6 +11,7 @@
 #include "scheduler/state/images.h"
 #include "scheduler/state/points/rollback_data.h"
 #include "scheduler/state/secrets.h"
+#include "scheduler/state/services/deployments.h"
 #include "scheduler/state/services/rollback.h"
 #include "scheduler/state/volumes/volumes.h"
 #include "services/spec/spec_order.h"
@@ -70,12 +71,20 @@ static bool secret_is_original(const struct draft *d, const struct version *v,
     return secret && (!version_is_saved(v) || secret->number <= v->secret_last);
 }
 
+/* A rollback must not deploy a value that another deployment has only uploaded, unless there is no other. */
+static const struct secret *secret_current(const struct draft *d, const char *name) {
+    const struct secret *newest = state_secret(d->state, d->stack->role, name, 0), *found = newest;
+    while (found && deployment_stages_secret(d->state, found))
+        found = secret_older(found);
+    return found ? found : newest;
+}
+
 /* Replaces each deleted secret version with the latest one of its name. Returns NULL if that changes nothing. */
 static Conclave__Services__Spec *saved_spec_relink(const struct draft *d, const struct version *saved) {
     const Conclave__Services__SecretUse *use;
     Conclave__Services__Spec *spec = NULL;
     for (size_t i = 0; (use = spec_secret(saved->parsed, i)); i++) {
-        const struct secret *latest = state_secret(d->state, d->stack->role, use->name, 0);
+        const struct secret *latest = secret_current(d, use->name);
         if (!latest || latest->version == use->version || secret_is_original(d, saved, use)) continue;
         if (!spec) spec = stored_spec_unpack(saved->spec.data, saved->spec.len);
         CHECK(spec);
