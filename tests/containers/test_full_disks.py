@@ -175,6 +175,23 @@ def test_a_full_volume_is_named_and_can_be_emptied_or_removed(site):
     await_space(site)
 
 
+def test_renewing_volumes_stops_a_service_only_if_that_frees_the_disk(site):
+    up(site, "cache", volumes=["/cache"])
+    before = tasks(site, "cache-main")
+    renew = ("compose", "-p", "cache", "-f", site.stack_file("cache"), "up", "-d", "-V")
+    run_in_last_copy(site, "db-main", f"exec 3>/data/junk; {FILL}; exec 3>&-")
+    await_alarm(site, FULL, "volume db_data")
+    errors = site.cli(*renew, status=1).stderr
+    assert "would not start again" in errors and tasks(site, "cache-main") == before, errors
+    site.inside("db-main", "rm /data/junk")
+    await_space(site)
+    run_in_last_copy(site, "cache-main", f"exec 3>/cache/junk; {FILL}; exec 3>&-")
+    await_alarm(site, FULL, "largest user: service cache-main")
+    site.cli(*renew)
+    await_space(site)
+    site.down("cache")
+
+
 @contextlib.contextmanager
 def space_left(site, megabytes: int):
     """The agent starts tasks with 6.4 MB free, but the master's disk counts as full below 8 MB."""

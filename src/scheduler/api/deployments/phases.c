@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "conclave/images.pb-c.h"
 #include "scheduler/api/deployments/run.h"
+#include "scheduler/planner/placement.h"
 #include "scheduler/reader/volumes/point_rows.h"
 #include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/secrets.h"
@@ -18,8 +19,10 @@
 #define STAGING_MS          60000  /* without an upload, until the client counts as lost */
 #define START_CHECK_MS      120000 /* for all services, including their pulls */
 #define START_CHECK_POLL_MS 100
-#define STOP_MS             10000 /* beyond the grace period */
-#define VOLUME_REMOVAL_MS   30000 /* then the removal is left to the agent */
+#define STOP_MS             10000       /* beyond the grace period */
+#define MACHINE_READY_MS    5000        /* for an agent that has just connected */
+#define RELIEF_BYTES        (16u << 20) /* deleting this much may make a full disk usable again */
+#define VOLUME_REMOVAL_MS   30000       /* then the removal is left to the agent */
 
 static uint32_t size_of(const struct run *r) {
     return (uint32_t)r->intent->n_services;
@@ -149,6 +152,51 @@ static bool start_check(struct run *r, uint32_t entry) {
     return false;
 }
 
+static bool deletions_relieve(const struct run *r, const struct agent *agent) {
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < r->intent->n_delete_volumes; i++) {
+        const struct volume *volume = state_volume(r->state, r->intent->delete_volumes[i]);
+        if (volume && volume_agent(r->state, volume) == agent) bytes += volume->bytes;
+    }
+    return bytes >= RELIEF_BYTES;
+}
+
+static bool is_deleted(const struct run *r, const struct volume *volume) {
+    for (size_t i = 0; i < r->intent->n_delete_volumes; i++)
+        if (r->intent->delete_volumes[i] == volume->number) return true;
+    return false;
+}
+
+static bool may_start_elsewhere(const struct run *r, const struct service *service, const struct agent *agent) {
+    const struct version *version = state_version(r->state, service->version);
+    for (uint32_t i = 0; i < version->policy.mount_count; i++) {
+        const struct volume *volume =
+            state_volume_at(r->state, service_role(r->state, service), version->policy.mounts[i].name, agent->uuid);
+        if (volume && !is_deleted(r, volume)) return false;
+    }
+    for (const struct agent *other = NULL; (other = state_agent_next(r->state, other ? other->number : 0));)
+        if (run_agent_can_start_tasks(r, other) && !placement_unmet(version, other)) return true;
+    return false;
+}
+
+/* A running service is not stopped for its switch if its machine could not start it again, as on a full disk. */
+static bool machines_check(struct run *r, uint32_t entry) {
+    const IntentService *wanted = r->intent->services[entry];
+    const struct service *service = run_service(r, entry);
+    if (!service || !wanted->stop || !intent_defines(wanted) || r->intent->no_start) return true;
+    for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));) {
+        const struct task *copy = state_task(r->state, slot->task);
+        const struct agent *agent = copy ? state_agent(r->state, copy->agent) : NULL;
+        if (!run_agent_is_connected(r, agent) || run_agent_can_start_tasks(r, agent)) continue;
+        if (deletions_relieve(r, agent) || may_start_elsewhere(r, service, agent)) continue;
+        if (run_wait(r, r->position) >= MACHINE_READY_MS)
+            run_fail(r, 0, NULL, "%s would not start again: %.64s cannot start tasks now (see conclave status)",
+                     service->name, agent->hostname);
+        return false;
+    }
+    return true;
+}
+
 /* The position counts through the services three times: for their definitions, their other steps, and their starts. A
  * switch that nothing precedes needs no dry run, because it is all or nothing. */
 static bool checking_advance(struct run *r) {
@@ -159,7 +207,7 @@ static bool checking_advance(struct run *r) {
     if (r->position < size && has_steps_before_switch(r) && !switch_trial_advance(r)) return false;
     if (r->position < size) r->position = size;
     for (; r->position < 2 * size; r->position++)
-        if (!service_check(r, r->position - size)) return false;
+        if (!machines_check(r, r->position - size) || !service_check(r, r->position - size)) return false;
     for (; checks_starts && r->position < 3 * size; r->position++)
         if (!start_check(r, r->position - 2 * size)) return false;
     return true;

@@ -242,6 +242,10 @@ bool run_agent_is_connected(const struct run *r, const struct agent *agent) {
     return agent && agents_here(r->base->parts->agents, agent->number);
 }
 
+bool run_agent_can_start_tasks(const struct run *r, const struct agent *agent) {
+    return agents_offerable(r->base->parts->agents, agent->number);
+}
+
 static bool has_name(const void *intent, const void *name, uint64_t value) {
     return !strcmp(((const Intent *)intent)->services[value - 1]->name, name);
 }
