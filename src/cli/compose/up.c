@@ -266,7 +266,7 @@ static int members_watch(void *ctx, struct intent *intent) {
     if (rc == 0) rc = early_dependencies_await(u);
     if (rc != 1 && !(rc == EXIT_INTERRUPTED && intent->ends_with_client)) return rc;
     intent_cancel(intent, NULL);
-    if (intent->status && !intent->status->switched) stack_report("the stack keeps its previous definitions");
+    if (intent->status && !intent->status->switched) stack_report("this command has changed no definition");
     return rc;
 }
 

@@ -214,7 +214,9 @@ static int stack_conclude(const struct deployment *d, const struct stack_ref *st
     if (rc) return d->atomic && rc != ERR_NOT_FOUND ? rc : 0;
     const RevisionRow *own = revision_of(d, history, "up");
     if (d->atomic && interrupted()) return EXIT_INTERRUPTED;
-    if (!own && failed && strcmp(history->revisions[0]->status, "deployed") != 0) own = history->revisions[0];
+    /* An unchanged file repeats an earlier revision. A later one is another command's, which must not be undone. */
+    const RevisionRow *latest = history->revisions[0];
+    if (!own && failed && latest->ticket < d->ticket && strcmp(latest->status, "deployed") != 0) own = latest;
     if (own && (failed || (d->atomic && own->failure))) return failure_report(d, stack, history, own);
     if (own && d->atomic)
         service_say(stack->client, "stack %s: revision %" PRIu64 " is %s", stack->name, own->revision, own->status);

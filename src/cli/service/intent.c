@@ -200,8 +200,10 @@ int intent_failure(struct intent *i) {
         (void)err_set(&c->err, ERR_IO, "%s", text);
     c->sent = has_acted || has_stopped || has_deleted;
     if (c->sent && !status->switched && i->message.has_no_snapshot)
-        stack_report("the stack keeps its previous definitions%s%s",
-                     has_stopped ? ", and the services that were running have been started again" : "",
+        stack_report("this command has changed no definition%s%s",
+                     has_stopped ? "; the services that it has stopped are being started again, unless a later command "
+                                   "has changed them (see conclave ps)"
+                                 : "",
                      has_deleted ? "; to restore its deleted volumes, see conclave volume history" : "");
     if (c->sent || c->err.code == ERR_NO_QUORUM) return c->err.code;
     if (status->failure_status) return err_wrap(&c->err, "%s", i->unchanged);
@@ -231,7 +233,10 @@ void intent_cancel(struct intent *i, const char *name) {
 static int interruption_report(struct intent *i) {
     bool is_early = i->phase <= (i->ends_with_client ? DEPLOY_PREPARING : DEPLOY_SNAPSHOTTING);
     int rc = is_early ? cancel_send(i, NULL, !i->ends_with_client) : 0;
-    if (rc == 0 && i->status && i->status->failed_phase)
+    bool has_failed = rc == 0 && i->status && i->status->failed_phase;
+    if (has_failed && !i->ends_with_client)
+        i->client->sent &= i->status->switched; /* There is no revision to report. */
+    if (has_failed)
         stack_report("%s; %s", i->status->failure,
                      i->phase == DEPLOY_RELEASING ? "the stopped services are being started again"
                      : i->status->switched        ? "see conclave ps"

@@ -53,6 +53,12 @@ static bool takes_volume(const struct service_change *change, const Spec *orphan
     return false;
 }
 
+static bool is_volume_taken(const Spec *orphan, const struct service_change *changes, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        if (takes_volume(&changes[i], orphan)) return true;
+    return false;
+}
+
 /* Returns why the orphan must not run at the same time as the new services, or NULL. */
 static const char *overlap_obstacle(const Spec *orphan, const struct service_change *changes, size_t count) {
     if (orphan->exclusive) return "it is exclusive";
@@ -60,9 +66,7 @@ static const char *overlap_obstacle(const Spec *orphan, const struct service_cha
         return "its update order is stop-first";
     if (orphan->ports_local || (orphan->network_mode && !strcmp(orphan->network_mode, "host")))
         return "it uses host ports";
-    for (size_t i = 0; i < count; i++)
-        if (takes_volume(&changes[i], orphan)) return "another service takes over its volume";
-    return NULL;
+    return is_volume_taken(orphan, changes, count) ? "another service takes over its volume" : NULL;
 }
 
 /* Adds the orphan to one of the two lists. Returns whether it serves traffic until a successor is healthy. */
@@ -77,7 +81,7 @@ static bool orphan_sort(const ServiceView *view, const struct service_change *ch
     if (replaced && obstacle)
         fprintf(stderr, "conclave: note: %s stops before its replacement starts, because %s\n", row->name, obstacle);
     struct orphan_names *list = serves && !obstacle ? &ret->after : &ret->before;
-    list->views[list->count] = view;
+    list->views[list->count] = is_volume_taken(spec, changes, count) ? NULL : view;
     list->items[list->count++] = row->name;
     return replaced && !obstacle;
 }

@@ -10,7 +10,7 @@
 
 struct orphan_names {
     const char *items[COMPOSE_FILE_SERVICES];
-    const ServiceView *views[COMPOSE_FILE_SERVICES];
+    const ServiceView *views[COMPOSE_FILE_SERVICES]; /* NULL if another service takes over its volume */
     size_t count;
 };
 
