@@ -8,6 +8,8 @@ import subprocess
 
 import pytest
 from deployment_kills import (
+    QUICK,
+    SERVER,
     STORIES,
     Stack,
     Story,
@@ -88,10 +90,64 @@ def test_a_failure_before_the_switch_releases_everything(bed):
         assert stack.observe()["secret"] == 2
         bed.api("POST", f"deployments/{number}/cancel", {}, status=200)
         errors = client.communicate(timeout=PATIENCE)[1]
-    assert client.returncode == 1 and "keeps its previous definitions" in errors, errors
+    assert client.returncode == 1 and "has changed no definition" in errors, errors
     assert verdict(bed, number)["failed_phase"] == "stopping"
     bed.cli("task", "kill", "--grace", "0", task, status=None)
     stack.ends_as(stack.old)
+
+
+def test_a_colleagues_stop_is_not_undone(bed):
+    stack, number = slow_to_stop(bed, STORIES["rename"]), next_deployment(bed)
+    with stack.spawn() as client:
+        task = stopping_await(bed, stack)
+        client.kill()
+    names = [f"{stack.name}-{key}" for key in ("db", "web")]
+    stop = {"source": stack.name, "services": [{"name": name, "stop": True} for name in names]}
+    assert submit(bed, stop)["status"] == "succeeded"
+    bed.cli("task", "kill", "--grace", "0", task)
+    assert verdict(bed, number)["failure_status"] == 412
+    assert all(bed.get(f"services/{name}")["services"][0]["stopped"] for name in names)
+
+
+def test_a_rollback_does_not_deploy_a_staged_secret(bed):
+    stack = Stack(bed, Story(""))
+    bed.cli("down", cwd=stack.directory)
+    file = shop(2)
+    file["services"]["db"] |= {"stop_signal": "SIGWINCH", "stop_grace_period": "10m"}
+    stack.write(file, "deployed")
+    bed.cli("up", cwd=stack.directory)
+    stack.write(shop(3, "store"), "staged")
+    stack.story = STORIES["rename"]
+    with stack.spawn() as client:
+        task = stopping_await(bed, stack)
+        client.kill()
+    bed.cli("stack", "rollback", stack.name, "--to", "1", "--detach")
+    bed.cli("task", "kill", "--grace", "0", task)
+    assert '"1"' in stack.settled()["services"]["web"][1]
+    assert bed.shell(f"{stack.name}-web", "cat /run/secrets/key").stdout == "deployed"
+
+
+@pytest.mark.parametrize("name, flag", [("store", "--remove-orphans"), ("db", "-V")])
+def test_a_waiting_service_does_not_take_what_a_deployment_frees(where, name, flag):
+    def file(key: str, release: int) -> dict:
+        size = {"deploy": {"resources": {"reservations": {"memory": "600M"}}}, "environment": {"RELEASE": release}}
+        database = SERVER | size | {"image": "IMAGE", "volumes": ["rows:/data" if name == "store" else "/data"]}
+        migration = QUICK | size | {"image": "IMAGE", "command": "true"}
+        database["depends_on"] = {"migrate": {"condition": "service_completed_successfully"}}
+        return {"services": {key: database, "migrate": migration}, "volumes": {"rows": {}}}
+
+    with Testbed(where / name, images=True, resources="cpus:8;mem:1000;disk:8192") as bed:
+        bed.up("shop", file("db", 1), "-d")
+        until("the database", lambda: bed.copies("shop-db"))
+        greedy = {"image": "IMAGE", "deploy": {"replicas": 3, "resources": {"reservations": {"memory": "300M"}}}}
+        bed.up("ads", {"services": {"worker": SERVER | greedy}}, "-d", "--role", "ads")
+        until("the worker", lambda: bed.copies("ads-worker"))
+        second = json.dumps(file(name, 2)).replace("IMAGE", bed.image)
+        bed.stack_file("shop").write_text(second)
+        bed.cli("compose", "up", "-d", flag, cwd=bed.stack_file("shop").parent)
+        until("the new database", lambda: bed.copies(f"shop-{name}"))
+        bed.down("shop")
+        until("the freed memory", lambda: len(bed.copies("ads-worker")) == 3)
 
 
 def test_a_canceled_restart_does_not_leave_its_job_disabled(bed):
