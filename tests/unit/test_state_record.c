@@ -196,6 +196,18 @@ static void stocks_meet(unsigned met[][FIELDS_MAX], struct draw *draw) {
     world_close(&w);
 }
 
+static void config_fields_set(struct state *state) {
+    (void)stpcpy(state->config.network_pool, "10.64.0.0/16");
+    (void)stpcpy(state->config.service_pool, "10.9.0.0/24");
+    (void)stpcpy(state->config.tunnel_port, "8472");
+    (void)stpcpy(state->config.public_ports, "443");
+    (void)stpcpy(state->config.public_addresses, "192.0.2.7");
+    (void)stpcpy(state->config.public_ipv6_addresses, "2001:db8::7");
+    state->config.webhook_grouping = state->config.webhook_grouping_chosen = true;
+    state->config.encryption = state->config.key_generation = 1;
+    state->config.image_keep_ms = state->config.volume_verify_ms = state->config.voter_replace_ms = 1;
+}
+
 static void every_field_of_every_record_is_written_sometime(void **unused) {
     (void)unused;
     static unsigned met[RECORD_LAST + 1][FIELDS_MAX];
@@ -223,15 +235,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     struct agent *agent = agent_get(w.state, state_agent_next(w.state, 0)->number);
     struct framework *framework = framework_get(w.state, state_framework_next(w.state, 0)->number);
     w.state->applied_n = w.state->incarnation = w.state->config.changed_n = w.state->config.open = 1;
-    (void)stpcpy(w.state->config.network_pool, "10.64.0.0/16");
-    (void)stpcpy(w.state->config.service_pool, "10.9.0.0/24");
-    (void)stpcpy(w.state->config.tunnel_port, "8472");
-    (void)stpcpy(w.state->config.public_ports, "443");
-    (void)stpcpy(w.state->config.public_addresses, "192.0.2.7");
-    (void)stpcpy(w.state->config.public_ipv6_addresses, "2001:db8::7");
-    w.state->config.webhook_grouping = w.state->config.webhook_grouping_chosen = true;
-    w.state->config.encryption = w.state->config.key_generation = 1;
-    w.state->config.image_keep_ms = w.state->config.volume_verify_ms = w.state->config.voter_replace_ms = 1;
+    config_fields_set(w.state);
     w.state->goal_standby = w.state->goal_voters = w.state->goal_masters = w.state->goal_spread = 1;
     framework->sweep_next = framework->sweep_last = 1;
     text_set(&agent->boot_id, "boot");

@@ -187,7 +187,7 @@ static bool machines_check(struct run *r, uint32_t entry) {
     for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));) {
         const struct task *copy = state_task(r->state, slot->task);
         const struct agent *agent = copy ? state_agent(r->state, copy->agent) : NULL;
-        if (!run_agent_is_connected(r, agent) || run_agent_can_start_tasks(r, agent)) continue;
+        if (!agent || !run_agent_is_connected(r, agent) || run_agent_can_start_tasks(r, agent)) continue;
         if (deletions_relieve(r, agent) || may_start_elsewhere(r, service, agent)) continue;
         if (run_wait(r, r->position) >= MACHINE_READY_MS)
             run_fail(r, 0, NULL, "%s would not start again: %.64s cannot start tasks now (see conclave status)",

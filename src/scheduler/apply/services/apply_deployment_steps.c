@@ -219,19 +219,6 @@ void deployment_step_follow(struct apply *a, const Conclave__Log__Command *comma
     a->outcome->code = OUTCOME_OK;
 }
 
-bool stop_overtakes_deployment(const struct apply *a, const struct service *service) {
-    const struct state *state = a->state;
-    const Conclave__Log__DeploymentStep *step = a->outcome->command->message->step;
-    const struct deployment_record *own = step ? state_deployment(state, step->deployment) : NULL;
-    if (own && (step->phase != DEPLOY_STOPPING || deployment_awaits_switch(state, own))) return false;
-    for (const struct deployment_record *d = NULL;
-         state->deployments_active && (d = state_deployment_next(state, d ? d->number : 0));)
-        if (d != own && deployment_is_active(d) && !strcmp(d->source, service->source) &&
-            !strcmp(d->role, service_role(state, service)))
-            return true;
-    return false;
-}
-
 /* ---- cancellation ---- */
 
 /* An action that has stopped its service must also start it again. */

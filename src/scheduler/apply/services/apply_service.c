@@ -12,6 +12,7 @@
 #include "scheduler/apply/volumes/apply_written_files.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/images.h"
+#include "scheduler/state/services/deployments.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/services/order.h"
 #include "scheduler/state/services/rollback.h"
@@ -561,7 +562,8 @@ static enum outcome_code service_end(struct apply *a, const char *name, const ui
     const struct service *known = service_named(a, name, expected, &code);
     if (!known) return code;
     /* A deployment starts a service again only if it has the revision that the deployment has left. */
-    if (known->stopped && !remove && !stop_overtakes_deployment(a, known)) return OUTCOME_NO_CHANGE;
+    if (known->stopped && !remove && !stop_overtakes_deployment(a->state, known, a->outcome->command->message->step))
+        return OUTCOME_NO_CHANGE;
     struct service *service = service_revise(a, known->number);
     update_abandon(a, service, "the service was stopped during the update");
     if (service->previous)

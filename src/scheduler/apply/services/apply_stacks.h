@@ -47,8 +47,6 @@ void version_facts_follow(struct apply *a, const struct slot *slot, const struct
 enum outcome_code deployment_step_check(struct apply *a, const Conclave__Log__DeploymentStep *c);
 /* Records the step in the envelope of an accepted command. state_apply calls it after tickets_follow. */
 void deployment_step_follow(struct apply *a, const Conclave__Log__Command *command);
-/* Whether the command stops a service for good that another deployment may be about to start. */
-bool stop_overtakes_deployment(const struct apply *a, const struct service *service);
 /* Removes the services that go with the switch. `d` may be NULL. */
 void deployment_removals_apply(struct apply *a, const Conclave__Log__Deployment *d);
 

@@ -77,6 +77,18 @@ bool deployment_stages_secret(const struct state *state, const struct secret *se
     return false;
 }
 
+bool stop_overtakes_deployment(const struct state *state, const struct service *service,
+                               const Conclave__Log__DeploymentStep *step) {
+    const struct deployment_record *own = step ? state_deployment(state, step->deployment) : NULL;
+    if (own && (step->phase != DEPLOY_STOPPING || deployment_awaits_switch(state, own))) return false;
+    for (const struct deployment_record *d = NULL;
+         state->deployments_active && (d = state_deployment_next(state, d ? d->number : 0));)
+        if (d != own && deployment_is_active(d) && !strcmp(d->source, service->source) &&
+            !strcmp(d->role, service_role(state, service)))
+            return true;
+    return false;
+}
+
 const char *stack_phase_name(const struct state *state, const char *role, const char *stack) {
     const struct deployment_record *d = stack_active_deployment(state, role, stack);
     const struct stack_record *record = state_stack(state, role, stack);

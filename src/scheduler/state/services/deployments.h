@@ -99,6 +99,9 @@ const struct deployment_part *deployment_part_next(const struct state *state, ui
 const struct deployment_record *stack_active_deployment(const struct state *state, const char *role, const char *stack);
 /* Whether a deployment that has not reached its switch has uploaded the secret. */
 bool deployment_stages_secret(const struct state *state, const struct secret *secret);
+/* Whether a stop is final, and another deployment may be about to start the service. `step` is the stop's, or NULL. */
+bool stop_overtakes_deployment(const struct state *state, const struct service *service,
+                               const Conclave__Log__DeploymentStep *step);
 /* Returns the name of the phase that the stack's change is in, or NULL if it is not being changed. */
 const char *stack_phase_name(const struct state *state, const char *role, const char *stack);
 
