@@ -75,6 +75,12 @@ def test_a_rollback_proceeds_without_the_trash_of_a_drained_machine(shop):
     assert shop.rows() == "" and shop.trash()
 
 
+def test_a_rollback_moves_the_data_that_it_restores_on_a_drained_machine(shop):
+    shop.bed.cli("agent", "drain", shop.machine)
+    assert "without the data" not in shop.roll_back()
+    assert shop.rows() == "orders" and shop.bed.copies("shop-db")[0]["host"] != shop.machine
+
+
 def test_a_rollback_proceeds_if_the_drained_machine_still_looks_connected(shop):
     shop.bed.cli("agent", "drain", shop.machine, "--move-volumes")
     shop.agent.kill(signal.SIGSTOP)  # As after a power cut, its connection stays open.

@@ -130,7 +130,7 @@ static void volume_fields_set(struct volume *volume) {
     volume->growth = volume->synced_percent = 1;
     volume->verify = volume->verified = volume->differing = volume->chosen = volume->restored = 1;
     volume->verified_ms = volume->previous_wall_ms = volume->repair = volume->repaired = volume->verify_mode = 1;
-    volume->incomplete = true;
+    volume->incomplete = volume->follows_drain = true;
     volume->previous[0] = volume->rolled_back[0] = 1;
     text_set(&volume->repair_error, "e2fsck failed");
     text_set(&volume->trouble, "The disk is full");

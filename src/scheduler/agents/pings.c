@@ -52,7 +52,7 @@ static void look_at(struct agents *a, struct agent_link *l, uint64_t at_ms) {
 static uint32_t interval_ms(struct agents *a, const struct agent_link *l) {
     if (agents_soft(a, l->agent)->unconfirmed) return AGENTS_PING_MS;
     const struct agent *agent = state_agent(a->lead->state, l->agent);
-    return l->volumes.again || (agent && agent->move_volumes) ? AGENTS_PING_MS : l->pings.known_ms;
+    return l->volumes.again || (agent && agent->drained) ? AGENTS_PING_MS : l->pings.known_ms;
 }
 
 /* Returns the agent's first moment after `after_ms`. */

@@ -235,7 +235,7 @@ static const struct volume *drained_volume(const struct state *state, const stru
     const struct volume *first = NULL, *next = NULL;
     for (const struct volume *v = NULL; (v = neighbour_after(state_volumes_of(state, agent), v));) {
         if (v->phase == VOLUME_MOVING) return NULL;
-        if (!volume_movable(v) || *v->failure) continue;
+        if (!volume_movable(v) || *v->failure || !(agent->move_volumes || v->follows_drain)) continue;
         if (!first) first = v;
         if (!next && v->number > last) next = v;
     }
@@ -277,7 +277,7 @@ static const struct agent *target_choose(struct agents *a, struct agent_link *l,
 void agents_volumes_drain(struct agents *a, struct agent_link *l) {
     const struct agent *agent = state_agent(a->lead->state, l->agent);
     const struct volume *volume =
-        agent && agent->move_volumes ? drained_volume(a->lead->state, agent, l->volumes.drained) : NULL;
+        agent && agent->drained ? drained_volume(a->lead->state, agent, l->volumes.drained) : NULL;
     if (!volume) return;
     const struct agent *target = target_choose(a, l, volume);
     if (target || l->volumes.target == 0) l->volumes.drained = volume->number; /* else the search goes on */

@@ -29,10 +29,7 @@ static bool is_unavailable(const void *ctx, const uint8_t home[16]) {
     if (is_marked_down(agent)) return true;
     bool connected = agents_here(r->call->parts->agents, agent->number);
     /* A rollback with data changes no version until its data is ready, so it can wait for an agent to reconnect. */
-    if (r->command->with_data) return !connected && (r->skip_unreachable || agent->drained);
-    /* No copy could start beside a volume that is restored on a drained machine, unless the drain moves it. */
-    return !connected ||
-           (agent->drained && !agent->move_volumes && state_config(r->state)->level >= SKIPPED_DATA_LEVEL);
+    return !connected && (!r->command->with_data || r->skip_unreachable || agent->drained);
 }
 
 /* The snapshot of a volume that still exists is skipped only on request, because that leaves its newer data in use. */

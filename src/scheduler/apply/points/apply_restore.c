@@ -32,6 +32,9 @@ void restore_items_add(struct apply *a, struct volume_job *job, const struct dat
             volume->restored_from = point->id;
         volume->restore_job = job->number;
         if (item->creates) volume->held = true;
+        /* No new copy starts on a drained machine, so the service can get this data only elsewhere. */
+        if (item->creates && job->to && state_config(a->state)->level >= SKIPPED_DATA_LEVEL)
+            volume->follows_drain = planned->home->drained;
     }
     volume_job_tell(a, job);
 }

@@ -288,8 +288,10 @@ void claims_release(struct state *state, struct slot *slot) {
 /* ---- all of them ---- */
 
 void volumes_forget_failures(struct state *state, const struct agent *agent) {
-    for (const struct volume *v = NULL; (v = neighbour_after(state_volumes_of(state, agent), v));)
+    for (const struct volume *v = NULL; (v = neighbour_after(state_volumes_of(state, agent), v));) {
         if (*v->failure) text_set(&volume_change(state, v)->failure, "");
+        if (v->follows_drain) volume_change(state, v)->follows_drain = false;
+    }
 }
 
 static bool was_moved(const struct volume *volume) {

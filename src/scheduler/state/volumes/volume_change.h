@@ -42,7 +42,7 @@ void claims_drop(struct state *state, const struct volume *volume);
 /* The slot goes, and its claims become dormant. Those of a one-off job go too, because its name never returns. */
 void claims_release(struct state *state, struct slot *slot);
 
-/* Lets a drain try again to move the agent's volumes. */
+/* Lets a drain try again to move the agent's volumes, and forgets which ones an earlier drain had to move. */
 void volumes_forget_failures(struct state *state, const struct agent *agent);
 /* Ends moves and removals in a restored cluster, and makes every agent report before it gets a volume's task. */
 void volumes_begin_incarnation(struct state *state);
