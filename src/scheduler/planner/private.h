@@ -138,11 +138,12 @@ struct service_note {
 };
 
 struct handover { /* slot_reservations.c */
-    uint64_t deployment, service;
+    uint64_t stack, service;
     uint32_t agent;
-    struct resources_need need;
-    uint64_t until_ms; /* it expires then, unless its deployment is still in progress */
-    uint64_t taken_ms; /* since when its slot has waited for a launch; 0: no slot wants it */
+    struct resources_need need; /* including what the slot's copy uses there */
+    uint64_t until_ms;          /* it expires then, unless its stack is still being changed */
+    uint64_t taken_ms;          /* since when its slot has waited for a launch, or 0 */
+    bool is_new;                /* the slots that already wait have not been offered it */
 };
 
 struct planner {

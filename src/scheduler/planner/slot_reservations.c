@@ -6,8 +6,8 @@
  * never sees those resources as free, and every master has the reservations. A slot that writes a volume has
  * pinned_slots_subtract.
  *
- * What a deployment frees by stopping a service before its switch stays reserved as a handover, until that slot or
- * another one of the stack launches a copy with it. Only the leader has those. */
+ * What a deployment or a rollback frees by stopping a service stays reserved as a handover. Any slot of the stack can
+ * launch a copy with it, and it ends with the stack's revision. Only the leader has those. */
 #include "scheduler/planner/global.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
@@ -21,7 +21,7 @@
 
 #define HANDOVERS_MAX      1024
 #define HANDOVER_REVIEW_MS 250
-#define HANDOVER_GRACE_MS  3000 /* after its deployment, and for the launch of a slot that has taken it */
+#define HANDOVER_GRACE_MS  3000 /* after its stack's change, and for the launch of a slot that has taken it */
 
 /* The version that the service returns to if its update fails, or is returning to; NULL: none. */
 static const struct version *way_back(const struct state *state, const struct service *service) {
@@ -99,10 +99,16 @@ static bool room_reserve(struct planner *p, const struct slot *slot) {
 
 /* ---- handovers ---- */
 
-static struct handover *handover_add(struct planner *p, const struct slot *slot, uint64_t deployment, uint32_t agent) {
+static const struct stack_record *stack_of(const struct state *state, const struct service *service) {
+    const char *name = version_stack_name(state_version(state, service->version));
+    return name ? state_stack(state, service_role(state, service), name) : NULL;
+}
+
+static struct handover *handover_add(struct planner *p, const struct slot *slot, uint64_t stack, uint32_t agent,
+                                     const struct resources_need *need) {
     struct handover *h = slab_put(&p->handovers, slot->number);
-    *h = (struct handover){deployment, slot->service, agent, .until_ms = p->now.mono_ms + HANDOVER_GRACE_MS};
-    resources_need_raise(&h->need, &state_version(p->view.state, slot->version)->policy.need);
+    *h = (struct handover){stack, slot->service, agent, .until_ms = p->now.mono_ms + HANDOVER_GRACE_MS};
+    resources_need_raise(&h->need, need);
     return h;
 }
 
@@ -113,101 +119,138 @@ static void handover_drop(struct planner *p, uint64_t number) {
     pool_slot_release(p->view.pool, number);
 }
 
-/* Returns NULL unless a deployment has just stopped the slot's copy, and will start the service or its successor. */
+static bool has_successor(const struct state *state, const struct stack_record *stack, const struct service *stopped) {
+    const struct deployment_record *d = stack_active_deployment(state, stack->role, stack->name);
+    const struct revision *latest = stack_latest(stack);
+    if (stopped->removed) return latest->action == REVISION_ROLLBACK && revision_in_progress(latest);
+    return d && d->phase == DEPLOY_STOPPING && deployment_awaits_switch(state, d);
+}
+
+/* Returns NULL unless a deployment or a rollback has just stopped the slot's copy to make way for another one. */
 static struct handover *handover_begin(struct planner *p, const struct slot *slot) {
     const struct state *state = p->view.state;
     const struct service *service = state_service(state, slot->service);
     if (!p->leads || !service->stopped || service->job || slot->task || slot->old_task || !slot->end0) return NULL;
-    const struct deployment_record *d = stack_active_deployment(state, service_role(state, service), service->source);
-    if (!d || d->phase != DEPLOY_STOPPING || !deployment_awaits_switch(state, d)) return NULL;
+    const struct stack_record *stack = stack_of(state, service);
     const struct task *end = slot_end(state, slot, 0);
-    if (end->changed_wall_ms < d->created_wall_ms || slab_count(&p->handovers) >= HANDOVERS_MAX) return NULL;
-    return state_agent(state, end->agent) ? handover_add(p, slot, d->number, end->agent) : NULL;
+    if (!stack || !has_successor(state, stack, service) || end->changed_wall_ms < service->changed_wall_ms) return NULL;
+    if (slab_count(&p->handovers) >= HANDOVERS_MAX || !state_agent(state, end->agent)) return NULL;
+    return handover_add(p, slot, stack->number, end->agent, &state_version(state, slot->version)->policy.need);
 }
 
-/* Returns whether the slot, which may be gone, has a handover. A job only borrows one, for the services behind it. */
+/* Computes the part of a handover that the copy of its slot does not use. The slot may be gone. */
+static void handover_unused(const struct state *state, const struct handover *h, const struct slot *slot,
+                            struct resources_need *ret) {
+    const struct task *copy = slot ? state_task(state, slot->task) : NULL;
+    resources_need_raise(ret, &h->need);
+    if (copy && copy->agent == h->agent)
+        resources_remain(&ret->amounts, &state_version(state, slot->version)->policy.need.amounts);
+}
+
+/* Returns whether the slot has a handover. It outlasts the launch, for a rollback or the services behind a job. */
 static bool handover_follow(struct planner *p, uint64_t number) {
-    const struct slot *slot = state_slot(p->view.state, number);
+    const struct state *state = p->view.state;
+    const struct slot *slot = state_slot(state, number);
     struct handover *h = slab_get(&p->handovers, number);
+    struct resources_need unused = {0};
     if (!h && slot) h = handover_begin(p, slot);
     if (!h) return false;
-    if (!slot || !slot->task) {
-        pool_slot_reserve(p->view.pool, number, h->service, h->agent, &h->need);
-    } else if (state_service(p->view.state, slot->service)->job) {
-        h->taken_ms = 0;
+    bool has_copy = slot && slot->task;
+    if (has_copy || !slot || !slot_wanted(state_service(state, slot->service), slot)) h->taken_ms = 0;
+    handover_unused(state, h, slot, &unused);
+    h->is_new |= !has_copy && !pool_slot_covers(p->view.pool, number, &unused.amounts);
+    if (resources_empty(&unused.amounts))
         pool_slot_release(p->view.pool, number);
-    } else {
-        handover_drop(p, number);
-        return false;
-    }
+    else
+        pool_slot_reserve(p->view.pool, number, has_copy ? 0 : h->service, h->agent, &unused);
+    resources_need_done(&unused);
     return true;
 }
 
-/* Returns how well a handover suits the slot, or 0 if the slot cannot have it. */
-static unsigned handover_rank(const struct planner *p, uint64_t holder, const struct slot *slot) {
+/* Returns how well the unused part of a handover suits the slot, or 0 if the slot cannot have it. */
+static unsigned handover_rank(const struct planner *p, uint64_t holder, const struct slot *slot, uint64_t stack) {
     const struct state *state = p->view.state;
     const struct handover *h = slab_get(&p->handovers, holder);
-    const struct deployment_record *d = state_deployment(state, h->deployment);
-    const struct service *service = state_service(state, slot->service);
     const struct version *version = state_version(state, slot->version);
     const struct agent *agent = state_agent(state, h->agent);
-    if (h->taken_ms || !pool_slot_agent(p->view.pool, holder) || !d || !agent) return 0;
-    if (strcmp(d->source, service->source) != 0 || strcmp(d->role, service_role(state, service)) != 0) return 0;
+    if (h->stack != stack || h->taken_ms || !pool_slot_agent(p->view.pool, holder) || !agent) return 0;
     if (agent->status != AGENT_ACTIVE || agent_drains(agent) || !could_run(version, agent)) return 0;
-    return 1 + (h->service == slot->service) + 2 * resources_contains(&h->need.amounts, &version->policy.need.amounts) +
+    return 1 + (h->service == slot->service) +
+           2 * pool_slot_covers(p->view.pool, holder, &version->policy.need.amounts) +
            4 * agent_has_volume_of(state, agent, version);
 }
 
+/* The holder keeps what its copy uses, so that a rollback finds that too. */
+static void handover_pass(struct planner *p, uint64_t holder, const struct slot *slot) {
+    struct handover *old = slab_get(&p->handovers, holder);
+    struct resources_need unused = {0};
+    handover_unused(p->view.state, old, state_slot(p->view.state, holder), &unused);
+    handover_add(p, slot, old->stack, old->agent, &unused)->taken_ms = p->now.mono_ms;
+    resources_remain(&old->need.amounts, &unused.amounts);
+    resources_need_done(&unused);
+    if (resources_empty(&old->need.amounts)) handover_drop(p, holder);
+    pool_slot_release(p->view.pool, holder);
+    (void)handover_follow(p, slot->number);
+}
+
 void handover_take(struct planner *p, const struct slot *slot) {
+    if (!slab_count(&p->handovers) || slot->task || slot->old_task) return;
+    const struct stack_record *stack = stack_of(p->view.state, state_service(p->view.state, slot->service));
     struct handover *own = slab_get(&p->handovers, slot->number);
     uint64_t best = 0;
     unsigned best_rank = 0;
     if (own && !own->taken_ms) own->taken_ms = p->now.mono_ms;
-    if (own || slot->task || slot->old_task || pool_slot_agent(p->view.pool, slot->number)) return;
+    if (own || !stack || pool_slot_agent(p->view.pool, slot->number)) return;
     for (uint64_t holder = 0; slab_next(&p->handovers, holder + 1, &holder); p->work--) {
-        unsigned rank = handover_rank(p, holder, slot);
+        unsigned rank = handover_rank(p, holder, slot, stack->number);
         if (rank <= best_rank) continue;
         best = holder;
         best_rank = rank;
     }
-    if (!best) return;
-    const struct handover *old = slab_get(&p->handovers, best);
-    own = handover_add(p, slot, old->deployment, old->agent);
-    own->taken_ms = p->now.mono_ms;
-    if (state_service(p->view.state, slot->service)->job) resources_need_raise(&own->need, &old->need);
-    handover_drop(p, best);
-    (void)handover_follow(p, slot->number);
-}
-
-static bool is_deploying(const struct state *state, const struct deployment_record *d) {
-    const struct stack_record *stack = d ? state_stack(state, d->role, d->source) : NULL;
-    const struct revision *latest = stack ? stack_latest(stack) : NULL;
-    return d && (deployment_is_active(d) || (latest && latest->ticket == d->ticket && revision_in_progress(latest)));
+    if (best) handover_pass(p, best, slot);
 }
 
 bool handovers_due(const struct planner *p) {
     return slab_count(&p->handovers) && p->now.mono_ms >= p->handovers_ms;
 }
 
-/* If a slot cannot launch with its handover, the others of its deployment may be in its way, so they all go. */
+static bool is_being_changed(const struct state *state, uint64_t number) {
+    const struct stack_record *stack = state_stack_next(state, number - 1);
+    if (!stack || stack->number != number) return false;
+    return revision_in_progress(stack_latest(stack)) || stack_active_deployment(state, stack->role, stack->name);
+}
+
+static void stacks_revisit(struct planner *p, const struct bits *stacks) {
+    const struct state *state = p->view.state;
+    for (const struct service *s = NULL; stacks->count && (s = state_service_next(state, s ? s->number : 0));) {
+        struct service_note *note = slab_get(&p->services, s->number);
+        const struct stack_record *stack = note && s->counts.ready < s->slot_count ? stack_of(state, s) : NULL;
+        if (stack && bits_has(stacks, stack->number)) walk_begin(p, note);
+    }
+}
+
+/* If a slot cannot launch with its handover, those that no slot has taken may be in its way, so they go. */
 static void handovers_review(struct planner *p) {
     const uint64_t now_ms = p->now.mono_ms;
-    struct bits blocked = {0};
+    struct bits blocked = {0}, changed = {0};
     struct handover *h;
     p->handovers_ms = now_ms + HANDOVER_REVIEW_MS;
     for (uint64_t number = 0; (h = slab_next(&p->handovers, number + 1, &number));) {
-        if (is_deploying(p->view.state, state_deployment(p->view.state, h->deployment)))
-            h->until_ms = now_ms + HANDOVER_GRACE_MS;
-        if (h->taken_ms && now_ms >= h->taken_ms + HANDOVER_GRACE_MS) (void)bits_add(&blocked, h->deployment);
+        (void)handover_follow(p, number);
+        if (is_being_changed(p->view.state, h->stack)) h->until_ms = now_ms + HANDOVER_GRACE_MS;
+        if (h->taken_ms && now_ms >= h->taken_ms + HANDOVER_GRACE_MS) (void)bits_add(&blocked, h->stack);
+        if (h->is_new) (void)bits_add(&changed, h->stack);
+        h->is_new = false;
     }
     for (uint64_t number = 0; (h = slab_next(&p->handovers, number + 1, &number));) {
-        if (now_ms < h->until_ms && !bits_has(&blocked, h->deployment)) continue;
+        bool is_in_the_way = !h->taken_ms && bits_has(&blocked, h->stack) && pool_slot_agent(p->view.pool, number);
+        if (now_ms < h->until_ms && !is_in_the_way) continue;
+        (void)bits_add(&changed, h->stack);
         handover_drop(p, number);
-        const struct slot *slot = state_slot(p->view.state, number);
-        struct service_note *note = slot ? slab_get(&p->services, slot->service) : NULL;
-        if (note) slot_mark(p, note, number);
     }
+    stacks_revisit(p, &changed);
     bits_clear(&blocked);
+    bits_clear(&changed);
 }
 
 /* The pool may be gone already, so the next pass releases the reservations. */
