@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The leader runs a deployment without its client. `./dev campaign deployment-kills` tries every point of failure."""
 
+import concurrent.futures
 import json
 import re
 import signal
@@ -127,27 +128,41 @@ def test_a_rollback_does_not_deploy_a_staged_secret(bed):
     assert bed.shell(f"{stack.name}-web", "cat /run/secrets/key").stdout == "deployed"
 
 
-@pytest.mark.parametrize("name, flag", [("store", "--remove-orphans"), ("db", "-V")])
-def test_a_waiting_service_does_not_take_what_a_deployment_frees(where, name, flag):
-    def file(key: str, release: int) -> dict:
-        size = {"deploy": {"resources": {"reservations": {"memory": "600M"}}}, "environment": {"RELEASE": release}}
-        database = SERVER | size | {"image": "IMAGE", "volumes": ["rows:/data" if name == "store" else "/data"]}
-        migration = QUICK | size | {"image": "IMAGE", "command": "true"}
-        database["depends_on"] = {"migrate": {"condition": "service_completed_successfully"}}
-        return {"services": {key: database, "migrate": migration}, "volumes": {"rows": {}}}
+def sized(megabytes: int, replicas: int | None = None) -> dict:
+    deploy = QUICK["deploy"] | {"resources": {"reservations": {"memory": f"{megabytes}M"}}}
+    return {"image": "IMAGE", "deploy": deploy | ({"replicas": replicas} if replicas else {})}
 
-    with Testbed(where / name, images=True, resources="cpus:8;mem:1000;disk:8192") as bed:
-        bed.up("shop", file("db", 1), "-d")
-        until("the database", lambda: bed.copies("shop-db"))
-        greedy = {"image": "IMAGE", "deploy": {"replicas": 3, "resources": {"reservations": {"memory": "300M"}}}}
-        bed.up("ads", {"services": {"worker": SERVER | greedy}}, "-d", "--role", "ads")
+
+def test_a_waiting_service_does_not_take_what_a_deployment_frees(where):
+    def deploy(key: str, release: int, *flags: str, status: int = 0, **changes: object) -> None:
+        environment = {"environment": {"RELEASE": release}}
+        migrated = {"migrate": {"condition": "service_completed_successfully"}}
+        database = SERVER | sized(600) | environment | {"volumes": ["rows:/data"], "depends_on": migrated}
+        services = {key: database | changes, "migrate": QUICK | sized(300) | environment | {"command": "true"}}
+        text = json.dumps({"services": services, "volumes": {"rows": {}}})
+        bed.stack_file("shop").write_text(text.replace("IMAGE", bed.image))
+        bed.cli("compose", "up", "-d", "--remove-orphans", *flags, cwd=bed.stack_file("shop").parent, status=status)
+
+    with Testbed(where / "full", images=True, resources="cpus:8;mem:1000;disk:8192") as bed:
+        deploy("db", 1, "--wait", volumes=["/data"])
+        bed.up("ads", {"services": {"worker": SERVER | sized(300, 3)}}, "-d", "--role", "ads")
         until("the worker", lambda: bed.copies("ads-worker"))
-        second = json.dumps(file(name, 2)).replace("IMAGE", bed.image)
-        bed.stack_file("shop").write_text(second)
-        bed.cli("compose", "up", "-d", flag, cwd=bed.stack_file("shop").parent)
-        until("the new database", lambda: bed.copies(f"shop-{name}"))
+        deploy("db", 2, "--wait", "-V", volumes=["/data"])
+        deploy("store", 3, "--wait")
+        deploy("broken", 4, "--atomic", status=1, command="false")
+        until("the database after the rollback", lambda: bed.copies("shop-store"))
+        deploy("web", 5, "--wait", volumes=[], **sized(300, 2))
+        assert len(bed.copies("shop-web")) == 2 and len(bed.copies("ads-worker")) == 1
         bed.down("shop")
         until("the freed memory", lambda: len(bed.copies("ads-worker")) == 3)
+
+
+def test_overlapping_starts_start_a_service_once(bed):
+    stack = Stack(bed, STORIES["compose-start"])
+    start = {"source": stack.name, "services": [{"name": f"{stack.name}-db", "action": "start"}]}
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        assert {one["status"] for one in pool.map(submit, [bed] * 8, [start] * 8)} == {"succeeded"}
+    assert bed.get(f"services/{stack.name}-db")["services"][0]["version"] == 1
 
 
 def test_a_canceled_restart_does_not_leave_its_job_disabled(bed):

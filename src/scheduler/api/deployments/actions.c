@@ -160,6 +160,11 @@ static enum readiness readiness_of(struct review *v, uint32_t entry) {
 
 /* ---- actions ---- */
 
+/* Another request came first, so the next turn decides again. */
+static void on_action_sent(struct run *r, const struct step_response *response) {
+    if (response->status != 200 && response->status != 412) run_reject(r, response);
+}
+
 static void action_send(struct run *r, uint32_t entry, enum api_id operation, unsigned marks) {
     const IntentService *wanted = r->intent->services[entry];
     Conclave__Catalog__Change scale = CONCLAVE__CATALOG__CHANGE__INIT;
@@ -168,6 +173,10 @@ static void action_send(struct run *r, uint32_t entry, enum api_id operation, un
         step.args = run_conditional(r, entry);
         step.args.pull = wanted->pull;
         step.args.rebalance = wanted->rebalance;
+    } else {
+        step.args.has_if_revision = true;
+        step.args.if_revision = run_service(r, entry)->revision;
+        step.on_response = on_action_sent;
     }
     step.args.has_pull = operation == API_restart_service;
     if (operation == API_stop_service && r->intent->has_grace_ms) {
