@@ -281,6 +281,8 @@ int condition_make(const struct agent_profile *profile, const struct engine *eng
     condition.alarms = pointers;
     condition.has_offers_nothing = 1;
     condition.offers_nothing = stalled || room_full(room);
+    condition.has_disk_relief_bytes = room->disk_relief != 0;
+    condition.disk_relief_bytes = room->disk_relief;
     condition.has_shuts_down = condition.shuts_down = halt_ends_host(room->halt);
     condition.has_reboots = condition.reboots = room->halt == HALT_REBOOT;
     condition.has_tasks_max = 1;

@@ -82,6 +82,7 @@ static bool disk_judge(struct room *r, const struct room_facts *f) {
     unsigned times = r->lacks[ROOM_DISK] ? 2 : 1; /* it ends at twice the room that it begins at */
     bool inodes = f->inodes_total && f->inodes_free < inodes_full * times;
     r->disk_short = f->disk_free < least(ROOM_DISK_SHORT, f->disk_total / 10) || inodes;
+    r->disk_relief = !inodes && f->disk_free < full * times ? 2 * full : 0;
     if (inodes)
         return set(r, ROOM_DISK, true, "only %" PRIu64 " of %" PRIu64 " inodes are free for tasks", f->inodes_free,
                    f->inodes_total);

@@ -62,7 +62,8 @@ struct room {
     bool lacks[ROOM_LACKS];
     char texts[ROOM_LACKS][ROOM_TEXT_MAX]; /* of a lack: as it was when it began */
     enum halt halt;
-    bool disk_short; /* the sandboxes of ended tasks shall go, the oldest first */
+    bool disk_short;      /* the sandboxes of ended tasks shall go, the oldest first */
+    uint64_t disk_relief; /* freeing this many bytes ends ROOM_DISK; 0 if space is not what it lacks */
     uint64_t hold_until_ms;
     uint64_t hold_ms; /* how long the last hold was; 0: none since a start went well */
 };

@@ -45,6 +45,7 @@ static int take(const Conclave__Link__Condition *in, struct agent_condition *ret
                                     .reboots = in->reboots,
                                     .tasks_max = in->tasks_max,
                                     .blocked_ms = in->blocked_ms,
+                                    .disk_relief_bytes = in->disk_relief_bytes,
                                     .n = in->n_alarms};
     floating_ips_take(in, ret);
     for (size_t i = 0; i < in->n_alarms; i++) {

@@ -17,11 +17,12 @@
 
 struct agent_condition {
     bool offers_nothing;
-    bool disk_stalled;        /* it has the alarm AGENT_DISK_STALLED */
-    bool shuts_down, reboots; /* its host does */
-    uint32_t tasks_max;       /* tasks that it can hold; 0: not known */
-    uint32_t blocked_ms;      /* as in link.proto, when it arrived */
-    uint64_t arrived_ms;      /* listening time; the leader sets it */
+    bool disk_stalled;          /* it has the alarm AGENT_DISK_STALLED */
+    bool shuts_down, reboots;   /* its host does */
+    uint32_t tasks_max;         /* tasks that it can hold; 0: not known */
+    uint32_t blocked_ms;        /* as in link.proto, when it arrived */
+    uint64_t disk_relief_bytes; /* as in link.proto */
+    uint64_t arrived_ms;        /* listening time; the leader sets it */
     size_t floating_ip_count;
     struct {
         uint32_t address;

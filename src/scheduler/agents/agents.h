@@ -120,6 +120,8 @@ bool agents_heard_since(struct agents *a, uint32_t agent, uint64_t mono_ms);
 bool agents_offerable(struct agents *a, uint32_t agent);
 /* Returns whether the agent cannot start tasks, and reports that stopping this copy would free what it lacks. */
 bool agents_relieved_by(struct agents *a, uint32_t agent, const char *task_id);
+/* Returns how many bytes must be freed on a full disk before the agent starts tasks again, or 0 if it is not full. */
+uint64_t agents_disk_relief_bytes(struct agents *a, uint32_t agent);
 /* How many tasks it can hold, with ended ones that nobody has acknowledged. 0: not known. */
 uint32_t agents_tasks_max(struct agents *a, uint32_t agent);
 /* What contains the tasks of an agent (link.proto, Hello). NULL: not known. */

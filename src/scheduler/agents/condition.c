@@ -67,6 +67,11 @@ bool agents_relieved_by(struct agents *a, uint32_t agent, const char *task_id) {
     return l && l->condition && agent_condition_relieved_by(l->condition, task_id);
 }
 
+uint64_t agents_disk_relief_bytes(struct agents *a, uint32_t agent) {
+    const struct agent_link *l = agents_link_of(a, agent);
+    return l && offers_nothing(l) ? l->condition->disk_relief_bytes : 0;
+}
+
 /* Peers notice the loss of a machine slightly before the leader does, and its return slightly later. */
 static bool is_absent_lately(struct agents *a, uint32_t agent) {
     const struct agent_soft *soft = agents_soft(a, agent);

@@ -19,10 +19,8 @@
 #define STAGING_MS          60000  /* without an upload, until the client counts as lost */
 #define START_CHECK_MS      120000 /* for all services, including their pulls */
 #define START_CHECK_POLL_MS 100
-#define STOP_MS             10000       /* beyond the grace period */
-#define MACHINE_READY_MS    5000        /* for an agent that has just connected */
-#define RELIEF_BYTES        (16u << 20) /* deleting this much may make a full disk usable again */
-#define VOLUME_REMOVAL_MS   30000       /* then the removal is left to the agent */
+#define STOP_MS             10000 /* beyond the grace period */
+#define VOLUME_REMOVAL_MS   30000 /* then the removal is left to the agent */
 
 static uint32_t size_of(const struct run *r) {
     return (uint32_t)r->intent->n_services;
@@ -152,13 +150,13 @@ static bool start_check(struct run *r, uint32_t entry) {
     return false;
 }
 
-static bool deletions_relieve(const struct run *r, const struct agent *agent) {
+static uint64_t deleted_bytes(const struct run *r, const struct agent *agent) {
     uint64_t bytes = 0;
     for (size_t i = 0; i < r->intent->n_delete_volumes; i++) {
         const struct volume *volume = state_volume(r->state, r->intent->delete_volumes[i]);
         if (volume && volume_agent(r->state, volume) == agent) bytes += volume->bytes;
     }
-    return bytes >= RELIEF_BYTES;
+    return bytes;
 }
 
 static bool is_deleted(const struct run *r, const struct volume *volume) {
@@ -175,23 +173,23 @@ static bool may_start_elsewhere(const struct run *r, const struct service *servi
         if (volume && !is_deleted(r, volume)) return false;
     }
     for (const struct agent *other = NULL; (other = state_agent_next(r->state, other ? other->number : 0));)
-        if (run_agent_can_start_tasks(r, other) && !placement_unmet(version, other)) return true;
+        if (agents_offerable(run_agents(r), other->number) && !placement_unmet(version, other)) return true;
     return false;
 }
 
-/* A running service is not stopped for its switch if its machine could not start it again, as on a full disk. */
+/* A running service is not stopped for its switch if a full disk would keep it from starting again. */
 static bool machines_check(struct run *r, uint32_t entry) {
     const IntentService *wanted = r->intent->services[entry];
     const struct service *service = run_service(r, entry);
     if (!service || !wanted->stop || !intent_defines(wanted) || r->intent->no_start) return true;
     for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));) {
         const struct task *copy = state_task(r->state, slot->task);
-        const struct agent *agent = copy ? state_agent(r->state, copy->agent) : NULL;
-        if (!agent || !run_agent_is_connected(r, agent) || run_agent_can_start_tasks(r, agent)) continue;
-        if (deletions_relieve(r, agent) || may_start_elsewhere(r, service, agent)) continue;
-        if (run_wait(r, r->position) >= MACHINE_READY_MS)
-            run_fail(r, 0, NULL, "%s would not start again: %.64s cannot start tasks now (see conclave status)",
-                     service->name, agent->hostname);
+        uint64_t relief_bytes = copy ? agents_disk_relief_bytes(run_agents(r), copy->agent) : 0;
+        if (!relief_bytes || agents_relieved_by(run_agents(r), copy->agent, copy->id)) continue;
+        const struct agent *agent = state_agent(r->state, copy->agent);
+        if (deleted_bytes(r, agent) >= relief_bytes || may_start_elsewhere(r, service, agent)) continue;
+        run_fail(r, 0, NULL, "%s would not start again: the disk of %.64s is full (see conclave status)", service->name,
+                 agent->hostname);
         return false;
     }
     return true;

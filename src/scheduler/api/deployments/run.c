@@ -242,8 +242,8 @@ bool run_agent_is_connected(const struct run *r, const struct agent *agent) {
     return agent && agents_here(r->base->parts->agents, agent->number);
 }
 
-bool run_agent_can_start_tasks(const struct run *r, const struct agent *agent) {
-    return agents_offerable(r->base->parts->agents, agent->number);
+struct agents *run_agents(const struct run *r) {
+    return r->base->parts->agents;
 }
 
 static bool has_name(const void *intent, const void *name, uint64_t value) {

@@ -68,7 +68,7 @@ void run_delay(struct run *r, uint64_t ms);
 /* Returns memory that lasts until the response to the next call. */
 void *run_step_memory(struct run *r, size_t size);
 bool run_agent_is_connected(const struct run *r, const struct agent *agent);
-bool run_agent_can_start_tasks(const struct run *r, const struct agent *agent);
+struct agents *run_agents(const struct run *r);
 
 uint32_t run_entry_find(const struct run *r, const char *name); /* or NO_ENTRY */
 unsigned run_marks(const struct run *r, uint32_t entry);
