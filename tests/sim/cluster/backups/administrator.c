@@ -7,6 +7,7 @@
 #include "net/http_client.h"
 #include "offsite.h"
 #include "scheduler/node/backup_secrets.h"
+#include "scheduler/state/volumes/homes.h"
 #include "wire/json.h"
 
 #define TIMEOUT_MS 3000
@@ -62,6 +63,18 @@ bool administrator_clean_up(struct cluster *c) {
         is_clean = false;
     }
     return is_clean;
+}
+
+/* A machine can return with a volume that could not be recovered, after the others of its service have been. */
+void administrator_reunite(struct cluster *c) {
+    const struct state *state = undo_state(c);
+    for (const struct service *s = NULL; (s = state_service_next(state, s == NULL ? 0 : s->number)) != NULL;) {
+        const struct slot *slot = service_slot_after(s, NULL);
+        const struct home home = slot == NULL ? (struct home){0} : slot_home(state, slot);
+        const struct agent *target = home.kind == HOME_APART ? volume_agent(state, home.other) : NULL;
+        if (target == NULL || agent_given_up(target) || home.volume->phase != VOLUME_KEPT) continue;
+        UNDO_REQUEST(c, volume_move, .volume = home.volume->number, .agent_id = target->id);
+    }
 }
 
 /* ---- recovery ---- */

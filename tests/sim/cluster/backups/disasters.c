@@ -156,6 +156,7 @@ static bool agents_are_back(struct cluster *c) {
 static bool is_healthy(struct cluster *c) {
     site_ensure(c);
     const bool is_clean = active_volume_job_after(undo_state(c), NULL) == NULL && administrator_clean_up(c);
+    if (is_clean) administrator_reunite(c);
     return is_recovered(c) && is_clean && agents_are_back(c);
 }
 

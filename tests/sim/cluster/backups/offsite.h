@@ -70,6 +70,8 @@ void administrator_recover(struct cluster *c);
 void administrator_recover_blindly(struct cluster *c);
 /* Removes the set-aside volumes of live machines. Returns whether none is left. */
 bool administrator_clean_up(struct cluster *c);
+/* Moves the volumes of a service to one machine, as conclave why advises. */
+void administrator_reunite(struct cluster *c);
 
 /* ---- disasters.c ---- */
 
