@@ -3,6 +3,7 @@
 #include "../lib/cmocka_all.h"
 
 #include "planner_rig.h"
+#include "scheduler/pool/demand.h"
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/services/slot_phase.h"
 
@@ -218,6 +219,20 @@ static void a_copy_leaves_the_machine_where_it_keeps_failing(void **unused) {
         rig_run(&rig, 3000);
     }
     assert_int_not_equal(copy(1)->agent, agent);
+}
+
+static void a_crashed_copy_keeps_its_resources_before_its_last_status_arrives(void **unused) {
+    (void)unused;
+    put(1, V1, 500);
+    const struct task *crashed = copy(1);
+    const char *framework = state_framework(rig.w.state, crashed->framework)->id;
+    (void)rig_apply(&rig,
+                    make_report(crashed->agent, framework, crashed->id, crashed->launch, TASK_RUNNING, TASK_FAILED, 9));
+    assert_ptr_equal(copy(1), crashed);
+    assert_int_equal(pool_slot_agent(rig.pool, nth(1)->number), crashed->agent);
+    rig_report(&rig, crashed, TASK_FAILED);
+    rig_run(&rig, 3000);
+    assert_true(serving("v1") == 1 && !pool_slot_agent(rig.pool, nth(1)->number));
 }
 
 static void a_drain_moves_copies_first(void **unused) {
@@ -701,6 +716,7 @@ int main(void) {
         TEST(a_copy_that_fits_nowhere_else_is_taken_back_unless_it_was_stopped),
         TEST(an_update_waits_for_all_machines_but_not_for_one),
         TEST(a_copy_leaves_the_machine_where_it_keeps_failing),
+        TEST(a_crashed_copy_keeps_its_resources_before_its_last_status_arrives),
         TEST(a_drain_moves_copies_first),
         TEST(a_copy_with_nowhere_to_go_stays_on_its_drained_machine),
         TEST(a_stop_first_drain_stops_no_copy_that_has_nowhere_to_go),

@@ -139,6 +139,7 @@ void planner_follow(struct planner *p) {
     const struct touched_record *changed = state_changed(p->view.state, &count);
     for (const struct touched_record *t = changed; count > 0; t++, count--) {
         if (t->kind == RECORD_TASK || t->kind == RECORD_SERVICE) suspects_follow(p, t);
+        if (t->kind == RECORD_TASK) reservation_task_follow(p, t->record);
         if (t->kind == RECORD_SLOT) slot_follow(p, t->record);
         if (t->kind == RECORD_SERVICE) service_follow(p, t->record);
         if (t->kind == RECORD_VERSION && p->leads) version_follow(p, t->record);

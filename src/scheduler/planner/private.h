@@ -306,6 +306,7 @@ enum step global_step(const struct planner *p, const struct service_note *note, 
 
 /* slot_reservations.c */
 void reservation_follow(struct planner *p, uint64_t slot);
+void reservation_task_follow(struct planner *p, const struct task *task);
 void reservations_run(struct planner *p);
 /* The slot is about to ask for a machine, and takes what its stack's deployment has freed. */
 void handover_take(struct planner *p, const struct slot *slot);

@@ -84,6 +84,29 @@ static const struct agent *reservation_agent(const struct planner *p, const stru
     return is_idle && service_is_global(state, service) && service_copies_on(service, agent->number) ? NULL : agent;
 }
 
+/* An agent can report a copy's end before it delivers the copy's last status. The first report frees the resources, but
+ * only the second takes the copy out of its slot. Returns the slot's only copy if it is between the two. */
+static const struct task *ending_copy(const struct state *state, const struct slot *slot) {
+    if (!slot || (slot->task && slot->old_task)) return NULL;
+    const struct task *copy = state_task(state, slot->task ? slot->task : slot->old_task);
+    return copy && task_state_terminal(copy->latest_state) ? copy : NULL;
+}
+
+static bool ending_reserve(struct planner *p, const struct slot *slot) {
+    const struct state *state = p->view.state;
+    const struct task *copy = ending_copy(state, slot);
+    const struct service *service = copy ? state_service(state, slot->service) : NULL;
+    const struct agent *agent = copy ? state_agent(state, copy->agent) : NULL;
+    if (!agent || agent->status != AGENT_ACTIVE || service->job || !slot_wanted(service, slot)) return false;
+    const struct version *back = way_back(state, service);
+    struct resources_need need = {0};
+    resources_need_raise(&need, &state_version(state, slot->task ? slot->version : slot->old_version)->policy.need);
+    if (could_run(back, agent)) resources_need_raise(&need, &back->policy.need);
+    pool_slot_reserve(p->view.pool, slot->number, slot->service, agent->number, &need);
+    resources_need_done(&need);
+    return true;
+}
+
 /* Displaced copies end one by one, and nobody else may take what they leave. Only the leader has this reservation. */
 static bool room_reserve(struct planner *p, const struct slot *slot) {
     if (!slot_awaits_room(p->view.state, slot)) return false;
@@ -130,10 +153,11 @@ static bool has_successor(const struct state *state, const struct stack_record *
 static struct handover *handover_begin(struct planner *p, const struct slot *slot) {
     const struct state *state = p->view.state;
     const struct service *service = state_service(state, slot->service);
-    if (!p->leads || !service->stopped || service->job || slot->task || slot->old_task || !slot->end0) return NULL;
+    if (!p->leads || !service->stopped || service->job) return NULL;
     const struct stack_record *stack = stack_of(state, service);
-    const struct task *end = slot_end(state, slot, 0);
-    if (!stack || !has_successor(state, stack, service) || end->changed_wall_ms < service->changed_wall_ms) return NULL;
+    const struct task *end = slot->task || slot->old_task ? ending_copy(state, slot) : slot_end(state, slot, 0);
+    if (!end || !stack || !has_successor(state, stack, service)) return NULL;
+    if (!slot->task && !slot->old_task && end->changed_wall_ms < service->changed_wall_ms) return NULL;
     if (slab_count(&p->handovers) >= HANDOVERS_MAX || !state_agent(state, end->agent)) return NULL;
     return handover_add(p, slot, stack->number, end->agent, &state_version(state, slot->version)->policy.need);
 }
@@ -143,7 +167,7 @@ static void handover_unused(const struct state *state, const struct handover *h,
                             struct resources_need *ret) {
     const struct task *copy = slot ? state_task(state, slot->task) : NULL;
     resources_need_raise(ret, &h->need);
-    if (copy && copy->agent == h->agent)
+    if (copy && copy->agent == h->agent && !task_state_terminal(copy->latest_state))
         resources_remain(&ret->amounts, &state_version(state, slot->version)->policy.need.amounts);
 }
 
@@ -155,7 +179,7 @@ static bool handover_follow(struct planner *p, uint64_t number) {
     struct resources_need unused = {0};
     if (!h && slot) h = handover_begin(p, slot);
     if (!h) return false;
-    bool has_copy = slot && slot->task;
+    bool has_copy = slot && slot->task && !ending_copy(state, slot);
     if (has_copy || !slot || !slot_wanted(state_service(state, slot->service), slot)) h->taken_ms = 0;
     handover_unused(state, h, slot, &unused);
     h->is_new |= !has_copy && !pool_slot_covers(p->view.pool, number, &unused.amounts);
@@ -269,7 +293,7 @@ void handovers_clear(struct planner *p) {
 void reservation_follow(struct planner *p, uint64_t number) {
     const struct state *state = p->view.state;
     const struct slot *slot = state_slot(state, number);
-    if (handover_follow(p, number) || room_reserve(p, slot)) return;
+    if (handover_follow(p, number) || room_reserve(p, slot) || ending_reserve(p, slot)) return;
     const struct agent *agent = reservation_agent(p, slot);
     struct resources_need need = {0};
     bool has_copy_there = false;
@@ -283,6 +307,12 @@ void reservation_follow(struct planner *p, uint64_t number) {
     else
         pool_slot_release(p->view.pool, number);
     resources_need_done(&need);
+}
+
+void reservation_task_follow(struct planner *p, const struct task *task) {
+    if (!task->in_slot || task_state_terminal(task->state) || !task_state_terminal(task->latest_state)) return;
+    const struct slot *slot = state_slot_of_task(p->view.state, task->number);
+    if (slot) reservation_follow(p, slot->number);
 }
 
 static void reservations_load(struct planner *p) {
