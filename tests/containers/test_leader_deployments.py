@@ -153,6 +153,8 @@ def test_a_waiting_service_does_not_take_what_a_deployment_frees(where):
         until("the database after the rollback", lambda: bed.copies("shop-store"))
         deploy("web", 5, "--wait", volumes=[], **sized(300, 2))
         assert len(bed.copies("shop-web")) == 2 and len(bed.copies("ads-worker")) == 1
+        bed.cli("stack", "rollback", "shop")  # The database needs the memory of the copies that are to be removed.
+        assert bed.copies("shop-store") and len(bed.copies("ads-worker")) == 1
         bed.down("shop")
         until("the freed memory", lambda: len(bed.copies("ads-worker")) == 3)
 

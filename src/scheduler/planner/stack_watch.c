@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/planner/placement.h"
 #include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/services/order.h"
 #include "scheduler/state/services/port_report.h"
@@ -20,6 +21,7 @@
 #define RUN_WORK      20000 /* in records examined */
 #define PROPOSAL_WORK 2000
 #define RETRY_MS      1000
+#define PLACEMENT_MS  3000 /* for a restored copy to find a machine, before the rollback makes room for it */
 #define REPORT_MS     1000 /* for a client to read the output of a failed task before a rollback removes it */
 
 struct timer {
@@ -35,8 +37,9 @@ struct review {
     uint64_t now_ms, progress, work;
     const struct service *pending; /* the unfinished service with the longest deadline */
     uint64_t limit_ms;
-    bool is_held;            /* a changed service waits for its dependencies */
-    bool searched, replaces; /* the cached result of replaces_services */
+    const struct slot *unplaced; /* of a service that writes a volume, and whose predecessor has therefore ended */
+    bool is_held;                /* a changed service waits for its dependencies */
+    bool searched, replaces;     /* the cached result of replaces_services */
     char failure[REVISION_FAILURE_MAX + 1];
 };
 
@@ -122,6 +125,7 @@ static bool copies_review(struct review *r, const struct service *s, const struc
         const struct copy_facts copy = slot_facts(r, s, slot);
         enum deployment_verdict verdict = deployment_count(&rules, &copy, &facts);
         facts.wanted++;
+        if (wanted->policy.writes && !slot->task && !slot->old_task && !slot->end0) r->unplaced = slot;
         if (copy.conditions & rules.fatal & (COPY_HAS_FINISHED | COPY_IS_RESTING))
             fail(r, s,
                  is_test ? "a copy exited with status 0"
@@ -231,6 +235,26 @@ static bool revision_review(struct review *r, const struct stack_record *stack, 
     return true;
 }
 
+/* Returns a service that the rollback would remove last, but whose resources a restored service needs first. */
+static const struct service *obstacle_find(struct review *r, const struct stack_record *stack) {
+    const struct agent *home = placement_home(r->state, r->unplaced).agent;
+    if (!home || placement_of_slot(r->state, r->unplaced, home, true, NULL).misfit != MISFIT_FULL) return NULL;
+    r->work += state_service_count(r->state);
+    for (const struct service *s = NULL; (s = stack_service_after(r->state, stack, s));)
+        if (s->replaced && service_copies_on(s, home->number)) return s;
+    return NULL;
+}
+
+static void room_make(struct stack_watch *w, struct review *r, const struct stack_record *stack, struct timer *timer) {
+    if (!r->revision->restored || !r->unplaced || r->now_ms < timer->since_ms + PLACEMENT_MS) return;
+    const struct service *obstacle = r->now_ms < timer->retry_ms ? NULL : obstacle_find(r, stack);
+    if (!obstacle) return;
+    timer->retry_ms = r->now_ms + RETRY_MS;
+    r->work += PROPOSAL_WORK;
+    w->propose(w->ctx, COMMAND(service_remove, .name = obstacle->name, .has_if_revision = true,
+                               .if_revision = obstacle->revision));
+}
+
 /* Returns the work done. */
 static uint64_t stack_examine(struct stack_watch *w, const struct stack_record *stack, struct review *r) {
     struct timer *timer = slab_get(&w->timers, stack->number);
@@ -240,7 +264,11 @@ static uint64_t stack_examine(struct stack_watch *w, const struct stack_record *
         return 0;
     }
     bool in_progress = revision_in_progress(r->revision);
-    if ((in_progress && !revision_review(r, stack, timer)) || r->now_ms < timer->retry_ms) return r->work;
+    if (in_progress && !revision_review(r, stack, timer)) {
+        room_make(w, r, stack, timer);
+        return r->work;
+    }
+    if (r->now_ms < timer->retry_ms) return r->work;
     timer->retry_ms = r->now_ms + RETRY_MS;
     if (in_progress)
         w->propose(w->ctx, COMMAND(stack_verdict, .stack = stack->name, .role = stack->role,
