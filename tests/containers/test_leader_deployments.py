@@ -2,6 +2,7 @@
 """The leader runs a deployment without its client. `./dev campaign deployment-kills` tries every point of failure."""
 
 import concurrent.futures
+import functools
 import json
 import re
 import signal
@@ -16,6 +17,7 @@ from deployment_kills import (
     Story,
     kill_leader_in_each_phase,
     next_deployment,
+    restart,
     run_killed,
     shop,
     slow_commits,
@@ -25,6 +27,7 @@ from run_cli import TOP
 from testbed import PATIENCE, Testbed, isolate, until
 
 pytestmark = needs_root
+SMALL = "cpus:8;mem:1000;disk:8192"
 IDLE = {"image": "IMAGE", "network_mode": "none", "deploy": {"replicas": 0}}
 
 
@@ -133,20 +136,29 @@ def sized(megabytes: int, replicas: int | None = None) -> dict:
     return {"image": "IMAGE", "deploy": deploy | ({"replicas": replicas} if replicas else {})}
 
 
-def test_a_waiting_service_does_not_take_what_a_deployment_frees(where):
-    def deploy(key: str, release: int, *flags: str, status: int = 0, **changes: object) -> None:
-        environment = {"environment": {"RELEASE": release}}
-        migrated = {"migrate": {"condition": "service_completed_successfully"}}
-        database = SERVER | sized(600) | environment | {"volumes": ["rows:/data"], "depends_on": migrated}
-        services = {key: database | changes, "migrate": QUICK | sized(300) | environment | {"command": "true"}}
-        text = json.dumps({"services": services, "volumes": {"rows": {}}})
-        bed.stack_file("shop").write_text(text.replace("IMAGE", bed.image))
-        bed.cli("compose", "up", "-d", "--remove-orphans", *flags, cwd=bed.stack_file("shop").parent, status=status)
+def deploy_database(
+    bed: Testbed, key: str, release: int, *flags: str, status: int = 0, migration: str = "true", **changes: object
+) -> None:
+    environment = {"environment": {"RELEASE": release}}
+    migrated = {"migrate": {"condition": "service_completed_successfully"}}
+    database = SERVER | sized(600) | environment | {"volumes": ["rows:/data"], "depends_on": migrated}
+    services = {key: database | changes, "migrate": QUICK | sized(300) | environment | {"command": migration}}
+    text = json.dumps({"services": services, "volumes": {"rows": {}}})
+    bed.stack_file("shop").write_text(text.replace("IMAGE", bed.image))
+    bed.cli("compose", "up", "-d", "--remove-orphans", *flags, cwd=bed.stack_file("shop").parent, status=status)
 
-    with Testbed(where / "full", images=True, resources="cpus:8;mem:1000;disk:8192") as bed:
+
+def fill_with_workers(bed: Testbed) -> None:
+    """One copy fits beside the database, and two more wait."""
+    bed.up("ads", {"services": {"worker": SERVER | sized(300, 3)}}, "-d", "--role", "ads")
+    until("the worker", lambda: bed.copies("ads-worker"))
+
+
+def test_a_waiting_service_does_not_take_what_a_deployment_frees(where):
+    with Testbed(where / "full", images=True, resources=SMALL) as bed:
+        deploy = functools.partial(deploy_database, bed)
         deploy("db", 1, "--wait", volumes=["/data"])
-        bed.up("ads", {"services": {"worker": SERVER | sized(300, 3)}}, "-d", "--role", "ads")
-        until("the worker", lambda: bed.copies("ads-worker"))
+        fill_with_workers(bed)
         deploy("db", 2, "--wait", "-V", volumes=["/data"])
         deploy("store", 3, "--wait")
         deploy("broken", 4, "--atomic", status=1, command="false")
@@ -154,6 +166,30 @@ def test_a_waiting_service_does_not_take_what_a_deployment_frees(where):
         deploy("web", 5, "--wait", volumes=[], **sized(300, 2))
         assert len(bed.copies("shop-web")) == 2 and len(bed.copies("ads-worker")) == 1
         bed.cli("stack", "rollback", "shop")  # The database needs the memory of the copies that are to be removed.
+        assert bed.copies("shop-store") and len(bed.copies("ads-worker")) == 1
+        bed.down("shop")
+        until("the freed memory", lambda: len(bed.copies("ads-worker")) == 3)
+
+
+def test_a_new_leader_keeps_what_a_deployment_has_freed(where):
+    def is_migrating() -> bool:
+        return any(task["id"] == migration for task in bed.get("tasks?live=1")["tasks"])
+
+    def has_finished() -> bool:
+        bed.cli("task", "exec", migration, "--", "sh", "-c", ": > /dev/shm/go", status=None)
+        return not is_migrating()
+
+    migration = "shop-migrate.run-2"
+    with Testbed(where / "full-three", masters=3, images=True, resources=SMALL) as bed:
+        deploy_database(bed, "db", 1, "--wait")
+        fill_with_workers(bed)
+        waits = "sh -c 'until [ -e /dev/shm/go ]; do sleep 0.1; done'"
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            client = pool.submit(deploy_database, bed, "store", 2, "--wait", migration=waits)
+            until("the migration", is_migrating)
+            restart(bed, bed.leading())
+            until("the end of the migration", has_finished)
+            client.result()
         assert bed.copies("shop-store") and len(bed.copies("ads-worker")) == 1
         bed.down("shop")
         until("the freed memory", lambda: len(bed.copies("ads-worker")) == 3)

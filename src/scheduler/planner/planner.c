@@ -29,6 +29,7 @@ struct planner *planner_new(const struct planner_view *view) {
 
 void planner_free(struct planner *p) {
     if (!p) return;
+    handovers_clear(p);
     planner_lead(p, false);
     slab_done(&p->suspicions);
     free(p);
@@ -88,6 +89,7 @@ static void note_free(struct planner *p, struct service_note *note) {
 static void slot_follow(struct planner *p, const struct slot *slot) {
     struct slot_note *own = slab_get(&p->slots, slot->number);
     if (own) own->stranded = (struct stranded){0};
+    if (!p->leads) handover_infer(p, slot);
     reservation_follow(p, slot->number);
     if (!p->leads) return;
     struct service_note *note = note_follow(p, state_service(p->view.state, slot->service));
@@ -143,6 +145,7 @@ void planner_follow(struct planner *p) {
         if (t->kind == RECORD_SLOT) slot_follow(p, t->record);
         if (t->kind == RECORD_SERVICE) service_follow(p, t->record);
         if (t->kind == RECORD_VERSION && p->leads) version_follow(p, t->record);
+        if ((t->kind == RECORD_REVISION || t->kind == RECORD_DEPLOYMENT) && !p->leads) handovers_prune(p);
         if (t->kind == RECORD_AGENT && p->leads) agent_follow(p, t->record);
         p->volumes_changed |= t->kind == RECORD_VOLUME || t->kind == RECORD_CLAIM;
     }
@@ -157,6 +160,7 @@ void planner_follow(struct planner *p) {
 
 void planner_state_replaced(struct planner *p) {
     CHECK(!p->leads);
+    handovers_clear(p);
     slab_done(&p->suspicions);
     p->reservations_loading = true;
     p->loaded = p->loaded_slot = 0;
@@ -169,7 +173,6 @@ void planner_lead(struct planner *p, bool leads) {
     slab_done(&p->slots);
     slab_done(&p->silent);
     standby_needs_clear(p);
-    handovers_clear(p);
     slab_done(&p->grouped_slots);
     bits_clear(&p->due);
     bits_clear(&p->mounting);

@@ -310,6 +310,10 @@ void reservation_task_follow(struct planner *p, const struct task *task);
 void reservations_run(struct planner *p);
 /* The slot is about to ask for a machine, and takes what its stack's deployment has freed. */
 void handover_take(struct planner *p, const struct slot *slot);
+/* On a follower: the slot has changed, and may have launched a copy with a handover. */
+void handover_infer(struct planner *p, const struct slot *slot);
+/* On a follower: ends the handovers of stacks that are no longer being changed. */
+void handovers_prune(struct planner *p);
 bool handovers_due(const struct planner *p);
 void handovers_clear(struct planner *p);
 

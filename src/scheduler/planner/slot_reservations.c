@@ -7,7 +7,8 @@
  * pinned_slots_subtract.
  *
  * What a deployment or a rollback frees by stopping a service stays reserved as a handover. Any slot of the stack can
- * launch a copy with it, and it ends with the stack's revision. Only the leader has those. */
+ * launch a copy with it, and it ends with the stack's revision. A follower infers from the launches which slot has
+ * taken it, so that it survives a change of the leader. */
 #include "scheduler/planner/global.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/private.h"
@@ -153,7 +154,7 @@ static bool has_successor(const struct state *state, const struct stack_record *
 static struct handover *handover_begin(struct planner *p, const struct slot *slot) {
     const struct state *state = p->view.state;
     const struct service *service = state_service(state, slot->service);
-    if (!p->leads || !service->stopped || service->job) return NULL;
+    if (!service->stopped || service->job) return NULL;
     const struct stack_record *stack = stack_of(state, service);
     const struct task *end = slot->task || slot->old_task ? ending_copy(state, slot) : slot_end(state, slot, 0);
     if (!end || !stack || !has_successor(state, stack, service)) return NULL;
@@ -217,16 +218,15 @@ static void handover_pass(struct planner *p, uint64_t holder, const struct slot 
     (void)handover_follow(p, slot->number);
 }
 
-void handover_take(struct planner *p, const struct slot *slot) {
-    if (!slab_count(&p->handovers) || slot->task || slot->old_task) return;
+/* Gives the slot the handover that suits it best, from that agent or, with 0, from any. */
+static void handover_choose(struct planner *p, const struct slot *slot, uint32_t agent) {
     const struct stack_record *stack = stack_of(p->view.state, state_service(p->view.state, slot->service));
-    struct handover *own = slab_get(&p->handovers, slot->number);
+    const struct handover *h;
     uint64_t best = 0;
     unsigned best_rank = 0;
-    if (own && !own->taken_ms) own->taken_ms = p->now.mono_ms;
-    if (own || !stack || pool_slot_agent(p->view.pool, slot->number)) return;
-    for (uint64_t holder = 0; slab_next(&p->handovers, holder + 1, &holder); p->work--) {
-        unsigned rank = handover_rank(p, holder, slot, stack->number);
+    if (!stack || slab_get(&p->handovers, slot->number) || pool_slot_agent(p->view.pool, slot->number)) return;
+    for (uint64_t holder = 0; (h = slab_next(&p->handovers, holder + 1, &holder)); p->work--) {
+        unsigned rank = agent && h->agent != agent ? 0 : handover_rank(p, holder, slot, stack->number);
         if (rank <= best_rank) continue;
         best = holder;
         best_rank = rank;
@@ -234,8 +234,20 @@ void handover_take(struct planner *p, const struct slot *slot) {
     if (best) handover_pass(p, best, slot);
 }
 
+void handover_take(struct planner *p, const struct slot *slot) {
+    if (!slab_count(&p->handovers) || slot->task || slot->old_task) return;
+    struct handover *own = slab_get(&p->handovers, slot->number);
+    if (own && !own->taken_ms) own->taken_ms = p->now.mono_ms;
+    handover_choose(p, slot, 0);
+}
+
+void handover_infer(struct planner *p, const struct slot *slot) {
+    const struct task *copy = slab_count(&p->handovers) ? state_task(p->view.state, slot->task) : NULL;
+    if (copy && copy->state == TASK_STAGING && !slot->old_task) handover_choose(p, slot, copy->agent);
+}
+
 bool handovers_due(const struct planner *p) {
-    return slab_count(&p->handovers) && p->now.mono_ms >= p->handovers_ms;
+    return p->leads && slab_count(&p->handovers) && p->now.mono_ms >= p->handovers_ms;
 }
 
 static bool is_being_changed(const struct state *state, uint64_t number) {
@@ -275,6 +287,14 @@ static void handovers_review(struct planner *p) {
     stacks_revisit(p, &changed);
     bits_clear(&blocked);
     bits_clear(&changed);
+}
+
+void handovers_prune(struct planner *p) {
+    struct handover *h;
+    for (uint64_t number = 0; (h = slab_next(&p->handovers, number + 1, &number));) {
+        h->taken_ms = 0;
+        if (!is_being_changed(p->view.state, h->stack)) handover_drop(p, number);
+    }
 }
 
 /* The pool may be gone already, so the next pass releases the reservations. */
