@@ -39,7 +39,11 @@ def stack(count: int, release: int, size: int = 0) -> str:
 
 
 def settle(bed: Testbed, name: str) -> None:
-    until("the revision's verdict", lambda: bed.get(f"stacks/{name}")["stacks"][0]["status"] == "deployed", 120)
+    def is_deployed() -> bool:
+        latest = max(bed.get(f"stacks/{name}/history")["revisions"], key=lambda one: one["revision"])
+        return bool(latest["status"] == "deployed")
+
+    until("the revision's verdict", is_deployed, 120)
 
 
 def distant_seconds(bed: Testbed, rounds: int) -> list[float]:
