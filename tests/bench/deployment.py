@@ -24,8 +24,8 @@ from turn_meter import TurnMeter
 
 ROUND_TRIP_MS, CHANGED, SPEEDUP_MIN, TURN_MAX_MS = 100, 20, 3, 50
 CLIENT = "127.0.0.77"
-# Services, and bytes of each. A file is limited to 1 MiB, but its services may share a definition through an anchor.
-LARGEST = {"1,000 services": (1000, 0), "1,000 services of 900 bytes": (1000, 900), "1,000 of 20 KB": (1000, 20_000)}
+# Services, and bytes of each. A file is limited to 1 MiB, but anchors can expand it to about 15 MB of definitions.
+LARGEST = {"1,000 services": (1000, 0), "1,000 services of 900 bytes": (1000, 900), "1,000 of 15 KB": (1000, 15_000)}
 
 
 def stack(count: int, release: int, size: int = 0) -> str:
