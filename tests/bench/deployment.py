@@ -50,6 +50,8 @@ def distant_seconds(bed: Testbed, rounds: int) -> list[float]:
     host, distance, seconds = bed.masters[0].host, Distance(), []
     bed.up("far", stack(CHANGED, 0), "-d")
     tool("ip", "route", "replace", "local", host, "dev", "lo", "src", CLIENT, "table", "local")
+    # Without this setting, the kernel routes no loopback address through another device.
+    pathlib.Path("/proc/sys/net/ipv4/conf/all/route_localnet").write_text("1")
     distance.attach(CLIENT, [host])
     distance.attach(host, [CLIENT])
     try:
