@@ -96,9 +96,10 @@ def run(options: argparse.Namespace, printer: Any) -> int:
     ratio, name = statistics.median(seconds) / statistics.median(their_seconds), f"up -d of {CHANGED} distant services"
     printer.figure(name, "s", seconds, ratio=ratio, peer="conclave", timers="default")
     printer.figure(name, "s", their_seconds, peer=options.against, timers="default")
-    for name, ms in turns.items():
-        printer.figure(f"longest turn, {name}", "ms", [ms], ratio=ms / their_turns[name], peer="conclave")
-        printer.figure(f"longest turn, {name}", "ms", [their_turns[name]], peer=options.against)
+    for shape, ms in turns.items():
+        name, theirs = f"longest turn, {shape}", their_turns[shape]
+        printer.figure(name, "ms", [ms], ratio=ms / theirs, peer="conclave", timers="default")
+        printer.figure(name, "ms", [theirs], peer=options.against, timers="default")
     if ratio * SPEEDUP_MIN <= 1 and max(turns.values()) < TURN_MAX_MS:
         return 0
     talk(f"The deployment must be {SPEEDUP_MIN} times as fast, and no turn may take {TURN_MAX_MS} ms.")
