@@ -1,1 +1,2 @@
 conclave_test(test_backup_formats SOURCES test_backup_formats.c LIBS conclave_backup)
+conclave_test(test_backup_retention SOURCES test_backup_retention.c LIBS conclave_backup)

@@ -1,17 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The parts of src/backup that need no restic: keys, targets, manifests, retention and error classification. */
+ * The parts of src/backup that need no restic: keys, targets, manifests and error classification. */
 #include "../lib/cmocka_all.h"
 
 #include "backup/diagnosis.h"
 #include "backup/key.h"
 #include "backup/manifest.h"
-#include "backup/retention.h"
 #include "base/array.h"
 
-#define KEY     "0123-4567-89AB-CDEF-GHJK-MNPQ-RSTV-WXYZ"
-#define HEX32   "0123456789abcdef0123456789abcdef"
-#define HOUR_MS UINT64_C(3600000)
-#define NOON_MS UINT64_C(1798891200000) /* Saturday, 2 January 2027 */
+#define KEY   "0123-4567-89AB-CDEF-GHJK-MNPQ-RSTV-WXYZ"
+#define HEX32 "0123456789abcdef0123456789abcdef"
 
 static void a_key_copied_from_paper_is_accepted(void **state) {
     char key[BACKUP_KEY_BYTES], generated[BACKUP_KEY_BYTES];
@@ -105,49 +102,6 @@ static void a_later_manifest_format_is_not_damage(void **state) {
     assert_int_equal(manifest_parse(MANIFEST("1", "latest")), ERR_PARSE);
 }
 
-/* A year of hourly backups; the position in `hourly` is the age in hours. */
-static Conclave__Backup__Entry hourly[365 * 24], *selected[ARRAY_SIZE(hourly)];
-
-static int hourly_setup(void **state) {
-    (void)state;
-    for (size_t i = 0; i < ARRAY_SIZE(hourly); i++) {
-        hourly[i] = (Conclave__Backup__Entry){.snapshot = "", .index = 10000 - i, .wall_ms = NOON_MS - i * HOUR_MS};
-        selected[ARRAY_SIZE(hourly) - 1 - i] = &hourly[i];
-    }
-    return 0;
-}
-
-static void assert_kept(const Conclave__Backup__Retention *retention, const size_t *ages, size_t count) {
-    backup_entries_sort(selected, ARRAY_SIZE(selected));
-    assert_int_equal(backup_retention_select(retention, selected, ARRAY_SIZE(selected)), count);
-    for (size_t i = 0; i < count; i++)
-        assert_int_equal(selected[i] - hourly, ages[i]);
-}
-
-#define EVENING(days_ago) ((days_ago)*24 - 11)
-
-static void retention_keeps_the_last_backup_of_each_period(void **state) {
-    static const size_t ages[] = {0,           EVENING(1),  EVENING(2),  EVENING(3),  EVENING(4),
-                                  EVENING(5),  EVENING(6),  EVENING(13), EVENING(20), EVENING(33),
-                                  EVENING(63), EVENING(94), EVENING(124)};
-    (void)state;
-    assert_kept(&(Conclave__Backup__Retention)CONCLAVE__BACKUP__RETENTION__INIT, ages, ARRAY_SIZE(ages));
-}
-
-static void the_latest_backup_survives_any_policy_and_clock(void **state) {
-    (void)state;
-    hourly[0].wall_ms = 0;
-    hourly[5].wall_ms = UINT64_MAX;
-    assert_kept(&(Conclave__Backup__Retention){.last = 0}, (size_t[]){0}, 1);
-}
-
-static void the_last_backup_before_a_restore_is_kept(void **state) {
-    (void)state;
-    hourly[0].incarnation = 1;
-    hourly[0].index = 5;
-    assert_kept(&(Conclave__Backup__Retention){.daily = 2}, (size_t[]){0, 1, EVENING(1)}, 3);
-}
-
 #define RETRY(delay) "Save(<data/20c11fac1d>) returned error, retrying after " delay ": "
 
 static void retries_end_when_they_cannot_help(void **state) {
@@ -189,9 +143,6 @@ int main(void) {
         cmocka_unit_test(urls_carry_no_passwords_or_options),
         cmocka_unit_test(credentials_must_be_sufficient_and_allowed),
         cmocka_unit_test(a_later_manifest_format_is_not_damage),
-        cmocka_unit_test_setup(retention_keeps_the_last_backup_of_each_period, hourly_setup),
-        cmocka_unit_test_setup(the_latest_backup_survives_any_policy_and_clock, hourly_setup),
-        cmocka_unit_test_setup(the_last_backup_before_a_restore_is_kept, hourly_setup),
         cmocka_unit_test(retries_end_when_they_cannot_help),
         cmocka_unit_test(a_message_has_no_secrets_or_control_characters),
     };
