@@ -230,11 +230,40 @@ def test_a_failed_snapshot_raises_an_alarm_and_stops_a_deployment(bed):
 
 @pytest.mark.parametrize(
     "value",
-    [{"image": "${UNSET:?}"}, ["a"], "nightly", {}, {"keep": 0}, {"schedule": "soon"}, {"max-pause": 5}],
+    [
+        *({"image": "${UNSET:?}"}, ["a"], "nightly", "61 * * * *", {}, {"keep": 0}, {"schedule": "soon"}),
+        *({"max-pause": 5}, {"schedule": "daily", "image": "a"}, {"keep": 3, "other": "${UNSET:?}"}),
+    ],
 )
 def test_other_values_of_x_backup_are_ignored_with_a_note(bed, value):
     plan = bed.up("anchors", database(**{"x-backup": value}), "--plan")
     assert "x-backup: this key is ignored" in plan.stderr and "snapshots" not in plan.stdout
+
+
+@pytest.mark.parametrize(
+    ("value", "plan", "note"),
+    [
+        ("daily", "is daily, and the last 7", None),
+        ("30 3 * * 1", "is 30 3 * * 1, and the last 7", None),
+        ({"schedule": "weekly", "keep": 0}, "is weekly, and the last 7", "invalid keep '0'"),
+        ({"schedule": "soon", "keep": 3}, "is daily, and the last 3", "invalid schedule 'soon'"),
+        ({"schedule": "hourly", "kepp": 3}, "is hourly, and the last 7", "unknown option 'kepp'"),
+        ({"schedule": "hourly", "keep": {"daily": 3}}, "is hourly, and the last 7", "invalid keep"),
+    ],
+)
+def test_a_bare_schedule_and_the_valid_options_take_effect(bed, value, plan, note):
+    done = bed.up("options", database(**{"x-backup": value}), "--plan")
+    assert f"x-backup: the schedule {plan}" in done.stdout
+    assert f"an option is ignored; {note}" in done.stderr if note else "x-backup" not in done.stderr
+
+
+def test_a_value_that_a_release_ignored_does_not_fail_a_deployment(bed):
+    role, daily = ("--role", "lenient"), {"x-backup": "daily"}
+    bed.up("news", database(**daily), *role)
+    bed.shell("news-db", "head -c 3000000 /dev/urandom >/data/rows")
+    bed.cli("volume", "snapshot", "news_rows")
+    bed.cli("role", "set", "lenient", "--limit", "disk:1")
+    assert "the snapshot has failed" in bed.up("news", application(1, backup="daily"), *role).stderr
 
 
 def test_a_volume_overrides_and_inherits_the_top_level(bed):

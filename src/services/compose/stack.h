@@ -111,7 +111,8 @@ struct stack_backup { /* the key x-backup */
     bool is_set, enabled;
     const char *schedule;        /* NULL: not given */
     uint64_t keep, max_pause_ms; /* 0: not given */
-    const char *fault;           /* why the key is ignored, or NULL */
+    const char *fault;           /* why the key or some of its options are ignored, or NULL */
+    bool is_lenient;             /* version 0.5.0 ignored this value, so a failed snapshot must not fail `up` */
 };
 
 struct stack_volume { /* a named volume that some service mounts */

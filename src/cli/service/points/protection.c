@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "cli/service/points/protection.h"
 
+#include <inttypes.h>
+
 #include "base/check.h"
 #include "cli/service/notes/note_filter.h"
 #include "cli/service/points/client.h"
@@ -79,6 +81,12 @@ static bool settings_equal(const Protection *a, const Protection *b) {
            texts_equal(a->schedule, b->schedule);
 }
 
+static void schedule_print(const struct service_client *c, const char *subject, const struct stack_backup *backup) {
+    const char *schedule = backup->schedule ? backup->schedule : "daily";
+    service_say(c, "%s: the schedule is %s, and the last %" PRIu64 " snapshots are kept", subject,
+                schedule + (*schedule == '@'), backup->keep ? backup->keep : SNAPSHOT_KEEP_DEFAULT);
+}
+
 /* A volume that no enabled service mounts keeps its setting, because another profile may use it. */
 static void setting_compare(struct project *p, struct role_plan *plan, const char *volume,
                             const struct stack_backup *backup) {
@@ -94,6 +102,7 @@ static void setting_compare(struct project *p, struct role_plan *plan, const cha
     }
     setting_add(p, &plan->changes, volume, backup);
     service_say(p->client, "%s: %s", *volume ? volume : "x-backup", action);
+    if (backup->enabled) schedule_print(p->client, *volume ? volume : "x-backup", backup);
 }
 
 static void settings_plan(struct project *p, struct role_plan *plan) {
@@ -185,6 +194,14 @@ static const Protection *setting_in_effect(const struct project *p, const struct
     return own ? own : stored_setting(plan->stored, volume, p->source);
 }
 
+static bool setting_is_lenient(const struct project *p, const char *volume) {
+    const struct stack_backup *top = &file_of(p)->backup;
+    for (const struct stack_volume *v = file_of(p)->volumes; v; v = v->next)
+        if (v->backup.is_set && !strcmp(v->name, volume))
+            return v->backup.is_lenient && (!top->enabled || top->is_lenient);
+    return top->is_lenient;
+}
+
 /* A replicated volume has its own file system, so its files are never cloned. */
 static bool is_cloned(const Protections *stored, const VolumeRow *volume) {
     for (size_t i = 0; !volume->replication && i < stored->n_reflink_agents; i++)
@@ -245,7 +262,7 @@ static int snapshot_plan(struct project *p, struct planned_services services, bo
         if (!at_risk || no_snapshot) continue;
         service_say(c, "%s on %s: take a snapshot first", volume->name, volume->machine);
         list->volumes[request->count++] = volume;
-        plan->snapshot_required |= of_file;
+        plan->snapshot_required |= of_file && !setting_is_lenient(p, volume->name);
         if (setting->max_pause_ms && (!request->max_pause_ms || setting->max_pause_ms < request->max_pause_ms))
             request->max_pause_ms = setting->max_pause_ms;
     }
