@@ -138,6 +138,7 @@ def restored_host(turn: Turn) -> Iterator[bool]:
 def restored_masters(turn: Turn) -> Iterator[bool]:
     trial, masters, saved_at = turn.trial, turn.trial.hosts.masters, time.monotonic()
     trial.note(f"# {turn.label} The disks of all masters are saved.")
+    running = {one["name"] for one in trial.get("services").get("services", []) if one["running"]}
     # Disks from different instants can contradict each other, and the masters then stop by design:
     # docs/RECOVERY.md#a-data-directory-was-rolled-back
     for machine in masters:
@@ -155,7 +156,8 @@ def restored_masters(turn: Turn) -> Iterator[bool]:
     for fact in [*trial.facts.values(), *(fact for stack in trial.stacks.values() for fact in stack.facts)]:
         fact.forget()
     for stack in trial.stacks.values():
-        if stack not in trial.idle:
+        # The successful exit of a set-up service after the snapshot is such a change.
+        if stack not in trial.idle or f"{stack.name}-setup" in running:
             stack.withdraw()
     for machine in masters:
         machine.start("master")
