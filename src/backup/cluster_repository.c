@@ -10,6 +10,7 @@
 #include "backup/manifest.h"
 #include "backup/repository.h"
 #include "backup/retention.h"
+#include "backup/storage.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/map.h"
@@ -67,16 +68,24 @@ int cluster_repository_probe(struct restic *r, Conclave__Backup__Result *result)
     return rc;
 }
 
+static void locks_check(struct restic *r, Conclave__Backup__Result *result) {
+    if (r->request->check_locks) result->has_locks_denied = result->locks_denied = storage_denies_unlocking(r);
+}
+
 int cluster_repository_list(struct restic *r, Conclave__Backup__Result *result) {
-    return entries_load(r, LISTING_READABLE, result, NULL);
+    int rc = entries_load(r, LISTING_READABLE, result, NULL);
+    if (!rc) locks_check(r, result);
+    return rc;
 }
 
 int cluster_repository_init(struct restic *r, Conclave__Backup__Result *result) {
     int rc = cluster_repository_list(r, result);
     if (!rc || r->failure != FAILURE(MISSING)) return rc;
     rc = repository_create(r);
-    if (!rc) result->has_created = result->created = true;
-    return rc;
+    if (rc) return rc;
+    result->has_created = result->created = true;
+    locks_check(r, result);
+    return 0;
 }
 
 /* Both return 0 or an errno. */

@@ -8,6 +8,7 @@
 
 #include "backup/digest.h"
 #include "backup/subprocess.h"
+#include "base/array.h"
 #include "base/check.h"
 #include "base/clock.h"
 
@@ -102,12 +103,13 @@ static struct curl_slist *s3_sign(struct restic *r, CURL *easy, const char *regi
     return headers;
 }
 
-static bool http_run(struct restic *r, const char *method, const char *url, struct buf *output) {
+/* Returns the status of the response, or 0. */
+static long http_request(struct restic *r, const char *method, const char *url, struct buf *output) {
     const Conclave__Backup__Credentials *credentials = r->request->repository->credentials;
     const bool is_s3 = r->url.backend == BACKUP_S3;
     CURL *easy = curl_easy_init();
     long status = 0;
-    if (!easy) return false;
+    if (!easy) return 0;
     struct curl_slist *headers = is_s3 ? s3_sign(r, easy, backup_credential(credentials, "AWS_DEFAULT_REGION"))
                                        : curl_slist_append(NULL, "Accept: application/vnd.x.restic.rest.v2");
     curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
@@ -130,6 +132,11 @@ static bool http_run(struct restic *r, const char *method, const char *url, stru
         (void)curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
     curl_easy_cleanup(easy);
     curl_slist_free_all(headers);
+    return status;
+}
+
+static bool http_run(struct restic *r, const char *method, const char *url, struct buf *output) {
+    const long status = http_request(r, method, url, output);
     return status == 200 || status == 204;
 }
 
@@ -177,4 +184,23 @@ bool storage_key_remove(struct restic *r, const char *id) {
     bool is_removed = http_run(r, "DELETE", path_of(r, http_root(r), relative), &output);
     buf_done(&output);
     return is_removed;
+}
+
+/* Deleting a file that does not exist disturbs no writer. A 403 can also mean that the server rejects the signature, so
+ * it counts only if a listing succeeds. */
+bool storage_denies_unlocking(struct restic *r) {
+    static const char *const roles[] = {NULL, "*"};
+    char name[BACKUP_REPOSITORY_NAME_BYTES];
+    struct storage_ids keys;
+    struct buf output;
+    bool is_denied = false;
+    if (r->url.backend != BACKUP_S3 || !storage_list(r, "keys", &keys)) return false;
+    buf_init(&output, LISTING_MAX);
+    for (size_t i = 0; i < ARRAY_SIZE(roles) && !is_denied; i++) {
+        const char *url = restic_format(r, "%s/%s/locks/%0*d", http_root(r), backup_repository_name(roles[i], name),
+                                        BACKUP_SNAPSHOT_DIGITS, 0);
+        is_denied = http_request(r, "DELETE", url, &output) == 403;
+    }
+    buf_done(&output);
+    return is_denied;
 }

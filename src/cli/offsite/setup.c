@@ -19,6 +19,7 @@
 #define POLL_MS      250
 #define CHECK_MAX_MS 600000 /* The masters give up on a host sooner. */
 #define NOT_GIVEN    UINT64_MAX
+#define ARN          "arn:aws:s3:::"
 
 typedef Conclave__BackupApi__SetupResult SetupResult;
 
@@ -126,6 +127,23 @@ static void hosts_report(const SetupResult *result) {
     }
 }
 
+/* The URL is that of an S3 target, whose characters need no escaping in JSON. */
+static void policy_print(const struct service_client *c, const char *url) {
+    const char *scheme = strstr(url, "://");
+    const char *slash = strchr(scheme ? scheme + strlen("://") : url, '/');
+    if (!slash) return;
+    const char *path = slash + 1;
+    service_say(c, "With this policy, the credentials can delete only lock files. Remove any rule that denies that.");
+    service_say(c, "{\"Version\": \"2012-10-17\", \"Statement\": [");
+    service_say(c, "  {\"Effect\": \"Allow\", \"Action\": [\"s3:ListBucket\", \"s3:GetBucketLocation\"],");
+    service_say(c, "   \"Resource\": [\"" ARN "%.*s\"]},", (int)strcspn(path, "/"), path);
+    service_say(c, "  {\"Effect\": \"Allow\", \"Action\": [\"s3:GetObject\", \"s3:PutObject\"],");
+    service_say(c, "   \"Resource\": [\"" ARN "%s/*\"]},", path);
+    service_say(c, "  {\"Effect\": \"Allow\", \"Action\": [\"s3:DeleteObject\"],");
+    service_say(c, "   \"Resource\": [\"" ARN "%s/cluster/locks/*\", \"" ARN "%s/roles/*/locks/*\"]}]}", path, path);
+    (void)fflush(stdout);
+}
+
 static int failure_report(struct setup *s, const SetupResult *result) {
     struct service_client *c = &s->client;
     if (c->o.output != OUTPUT_TABLE) print_row(&result->base);
@@ -180,6 +198,8 @@ static int setup_run(struct setup *s) {
     if (rc == 0 && !strcmp(result->state, "unconfirmed")) rc = deletion_confirm(s, &result);
     if (rc) return rc;
     hosts_report(result);
+    if (result->locks_denied && (s->body.url || before->target))
+        policy_print(c, s->body.url ? s->body.url : before->target->url);
     if (strcmp(result->state, "done") != 0) return failure_report(s, result);
     c->sent = true;
     rc = s->key_is_new ? new_key_fetch(s) : 0;

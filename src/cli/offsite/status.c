@@ -1,21 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
- * conclave backup status and conclave backup ls. */
+ * conclave backup status. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "cli/offsite/status_client.h"
 
-static const char *bytes_text(uint64_t bytes, char ret[32]) {
-    return size_text(bytes, ret);
-}
-
-/* ---- status ---- */
-
 static const struct column volume_columns[] = {
     {"VOLUME", .field = "name"},
     {"STATE", .field = "state"},
     {"AGE", .field = "backup_wall_ms", .format = age_text},
-    {"SIZE", .field = "bytes", .format = bytes_text},
+    {"SIZE", .field = "bytes", .format = backup_size_text},
     {"MACHINE", .field = "machine"},
     {"ROLE", .field = "role"},
     {"REASON", .field = "reason"},
@@ -39,6 +33,35 @@ static void target_print(const struct service_client *c, const BackupStatus *sta
                 target->images_pending);
 }
 
+static const char *kind_cell(const void *row, char ret[CELL_BYTES]) {
+    const Conclave__BackupApi__Dependency *dependency = row;
+    return cell_printf(ret, "%s", strcmp(dependency->kind, "image") ? "host path" : "registry image");
+}
+
+static const struct column dependency_columns[] = {
+    {"NOT IN BACKUPS", .field = "name"},
+    {"KIND", .cell = kind_cell},
+    {"SERVICE", .field = "service"},
+    {"ROLE", .field = "role"},
+    {0},
+};
+
+static void dependencies_print(const struct service_client *c, const BackupStatus *status) {
+    if (status->n_dependencies == 0) return;
+    printf("\n");
+    list_print(OUTPUT_TABLE, dependency_columns, status->dependencies, status->n_dependencies, NULL);
+    if (status->dependencies_left_out)
+        service_say(c, "and %" PRIu64 " more; select a role with --role", status->dependencies_left_out);
+}
+
+static void problems_print(const struct service_client *c, Conclave__BackupApi__Problem *const *list, size_t count) {
+    if (count) printf("\n");
+    for (size_t i = 0; i < count; i++) {
+        service_say(c, "%s: %s", list[i]->code, list[i]->text);
+        service_say(c, "  next: %s", list[i]->next);
+    }
+}
+
 static void status_print(const struct service_client *c, const BackupStatus *status) {
     char line[CELL_BYTES];
     if (status->target) target_print(c, status);
@@ -53,12 +76,9 @@ static void status_print(const struct service_client *c, const BackupStatus *sta
         printf("\n");
         list_print(OUTPUT_TABLE, volume_columns, status->volumes, status->n_volumes, NULL);
     }
-    for (size_t i = 0; status->target && i < status->target->n_problems; i++) {
-        const Conclave__BackupApi__Problem *problem = status->target->problems[i];
-        if (i == 0) printf("\n");
-        service_say(c, "%s: %s", problem->code, problem->text);
-        service_say(c, "  next: %s", problem->next);
-    }
+    dependencies_print(c, status);
+    if (status->target) problems_print(c, status->target->problems, status->target->n_problems);
+    problems_print(c, status->warnings, status->n_warnings);
 }
 
 static bool has_problem(const BackupStatus *status) {
@@ -84,38 +104,4 @@ int backup_status_main(int argc, char **argv) {
     else
         print_row(&status->base);
     return service_client_end(&c, !c.stale && has_problem(status) ? EXIT_DEGRADED : 0);
-}
-
-/* ---- ls ---- */
-
-static const char *id_cell(const void *row, char ret[CELL_BYTES]) {
-    return cell_printf(ret, "%.*s", BACKUP_ID_DIGITS, ((const Conclave__BackupApi__Backup *)row)->id);
-}
-
-static const char *time_cell(const void *row, char ret[CELL_BYTES]) {
-    char text[32];
-    return cell_printf(ret, "%.19sZ", wall_text(((const Conclave__BackupApi__Backup *)row)->created_wall_ms, text));
-}
-
-static const struct column backup_columns[] = {
-    {"BACKUP", .cell = id_cell},
-    {"TIME", .cell = time_cell},
-    {"VOLUMES", .field = "volumes"},
-    {"IMAGES", .field = "images"},
-    {"SIZE", .field = "bytes", .format = bytes_text},
-    {0},
-};
-
-CLI_COMMAND("backup", "ls", backup_ls_main, .help = "list the backups of the cluster",
-            .about = "Each backup has the cluster state of that time, and the latest earlier backup of each volume.\n"
-                     "To see the time of a volume's data, run conclave volume history.");
-int backup_ls_main(int argc, char **argv) {
-    static struct service_client c = {.shows_only = true};
-    const Conclave__BackupApi__Backups *list = NULL;
-    const struct flag table[] = {OPTION_FLAGS(c.o), {0}};
-    int rest, code;
-    if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
-    int rc = service_get(&c, API(list_backups, &list));
-    if (rc == 0) list_print(c.o.output, backup_columns, list->backups, list->n_backups, &list->base);
-    return service_client_end(&c, backups_error_explain(&c, rc));
 }

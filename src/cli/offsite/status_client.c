@@ -39,3 +39,7 @@ const char *backup_test_summary(const BackupStatus *status, char ret[CELL_BYTES]
     text_plain(ret);
     return ret;
 }
+
+const char *backup_size_text(uint64_t bytes, char ret[32]) {
+    return size_text(bytes, ret);
+}

@@ -15,6 +15,8 @@ int backups_error_explain(struct service_client *c, int rc);
 /* Reads the status without the list of volumes. */
 int backup_summary_get(struct service_client *c, struct arena *arena, const BackupStatus **ret);
 
+const char *backup_size_text(uint64_t bytes, char ret[32]); /* for a table's column */
+
 /* Each returns one line about a cluster that has a target. The first requires status->target. */
 const char *backup_state_summary(const BackupStatus *status, char ret[CELL_BYTES]);
 const char *backup_volumes_summary(const BackupStatus *status, char ret[CELL_BYTES]);

@@ -6,6 +6,7 @@
 #include "backup/key.h"
 #include "backup/target.h"
 #include "base/flags.h"
+#include "conclave/log.pb-c.h"
 
 #define RECOVERY_KEY_VARIABLE "CONCLAVE_RECOVERY_KEY"
 
@@ -26,5 +27,16 @@ struct target_input {
 bool recovery_key_is_given(const struct target_input *input);
 /* Reads the key from there, or otherwise from a prompt or standard input. The result is canonical. */
 int recovery_key_read(const struct target_input *input, char ret[BACKUP_KEY_BYTES], struct err *err);
+
+struct opened_target { /* must not be moved */
+    struct backup_url url;
+    char key[BACKUP_KEY_BYTES];
+    Conclave__Log__BackupSecrets secrets;
+    Conclave__Backup__Repository *repository; /* the cluster repository, in the arena */
+};
+
+/* Reads everything that this process needs to open a target without a cluster. */
+int target_input_open(const struct target_input *input, const char *url, struct arena *arena, struct opened_target *ret,
+                      struct err *err);
 
 #endif

@@ -35,9 +35,7 @@
 
 struct download {
     struct arena arena;
-    struct backup_url url;
-    char key[BACKUP_KEY_BYTES];
-    Conclave__Log__BackupSecrets secrets;
+    struct opened_target target;
     Conclave__Backup__Result result;
     struct archive archive;
     struct state *state;
@@ -96,13 +94,9 @@ static int backup_select(struct download *d, uint64_t wall_ms, Conclave__Backup_
 static int backup_download(const struct host_restore *r, struct download *d, struct err *err) {
     Conclave__Backup__Request request = CONCLAVE__BACKUP__REQUEST__INIT;
     uint64_t wall_ms;
-    d->secrets.key = d->key;
-    int rc = backup_url_parse(r->url, &d->url, err);
-    if (rc == 0) rc = backup_credentials_collect(r->url, &r->input.files, &d->arena, &d->secrets.credentials, err);
-    if (rc == 0) rc = recovery_key_read(&r->input, d->key, err);
+    int rc = target_input_open(&r->input, r->url, &d->arena, &d->target, err);
     if (rc) return rc;
-    request.repository = backup_repository_make(d->url.text, &d->secrets, CLUSTER_REPOSITORY, &d->arena);
-    if (!request.repository) return err_set(err, ERR_NOMEM, "out of memory");
+    request.repository = d->target.repository;
     if (r->from && !is_backup_id(r->from) && when_parse(r->from, clock_wall_ms(), &wall_ms))
         rc = backup_select(d, wall_ms, &request, err);
     else
@@ -153,8 +147,8 @@ static int target_update(struct download *d, struct err *err) {
     const struct backup_target *target = state_backup_target(d->state);
     const struct key *key = target ? keys_find(&d->keys, target->key_id) : NULL;
     if (!key) return err_set(err, ERR_CORRUPT, "the backup has no backup settings: select an earlier one with --from");
-    location.url = d->url.text;
-    int rc = backup_secrets_seal(key, &d->secrets, &d->arena, &location, err);
+    location.url = d->target.url.text;
+    int rc = backup_secrets_seal(key, &d->target.secrets, &d->arena, &location, err);
     if (rc == 0) state_relocate_backup_target(d->state, &location);
     if (rc == 0) state_list_cluster_backups(d->state, d->result.entries, d->result.n_entries);
     return rc;
@@ -237,7 +231,7 @@ static int host_check(const struct host_restore *r, const struct this_host *h, b
 }
 
 int host_restore_run(const struct host_restore *r, struct this_host *h, struct err *err) {
-    struct download d = {.secrets = CONCLAVE__LOG__BACKUP_SECRETS__INIT};
+    struct download d = {0};
     char progress[PROGRESS_BYTES] = "", arguments[PROGRESS_BYTES];
     (void)snprintf(arguments, sizeof arguments, "%s %s%s\n", r->url, r->from ? r->from : "latest",
                    r->rehearsal ? " rehearsal" : "");

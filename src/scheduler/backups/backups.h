@@ -33,7 +33,8 @@ struct backup_host_check {
 
 struct backup_check {
     bool done;
-    bool created; /* the target has no cluster backups; this goes into BackupTargetSet */
+    bool created;      /* the target has no cluster backups; this goes into BackupTargetSet */
+    bool locks_denied; /* the storage does not let restic delete its lock files */
     size_t host_count;
     struct backup_host_check *hosts; /* the leader first; if it fails, no other is asked */
     size_t entry_count;

@@ -21,6 +21,9 @@
 #define FORGOTTEN_MS     120000 /* likewise, after which it is cancelled */
 #define FOLLOWER_POLL_MS 500
 #define PROBES_MAX       32 /* at one time */
+#define LOCKS_DENIED                                                                                                   \
+    "the bucket denies the deletion of lock files, which restic needs even with --append-only; allow deletions in "    \
+    "the locks directory of each repository"
 
 void target_check_init(struct target_check *check, struct backup_context *context) {
     *check = (struct target_check){.context = context};
@@ -77,8 +80,12 @@ static void on_initialized(void *ctx, const Conclave__Backup__Result *result) {
         host_finish(leader, result->failure, result->error, result->restic_version);
     else if (!entries_keep(check, result))
         host_finish(leader, BACKUP_WORK_FAILURE(OTHER), "out of memory", NULL);
+    else if (!fault && result->locks_denied) /* The settings of the current target can always be changed. */
+        host_finish(leader, check->is_current ? 0 : BACKUP_WORK_FAILURE(CREDENTIALS), LOCKS_DENIED,
+                    result->restic_version);
     else
         host_finish(leader, fault ? BACKUP_WORK_FAILURE(SUPERSEDED) : 0, fault, result->restic_version);
+    check->result.locks_denied = result->locks_denied;
     /* An earlier attempt of this setup may have created the repository. */
     check->result.created = result->created || (check->expects_backups && !result->n_entries);
     if (leader->failure) check->result.host_count = 1;
@@ -140,7 +147,9 @@ static int check_start(struct target_check *check, const char *url, const Concla
     check->expects_backups = cluster_backup_after(state, NULL) != NULL;
     /* The current target may only be unmounted, so it is never created again. */
     const struct backup_target *current = state_backup_target(state);
-    request.operation = current && !strcmp(current->url, url) ? WORKER_OPERATION(LIST) : WORKER_OPERATION(INIT);
+    check->is_current = current && !strcmp(current->url, url);
+    request.operation = check->is_current ? WORKER_OPERATION(LIST) : WORKER_OPERATION(INIT);
+    request.has_check_locks = request.check_locks = true;
     request.repository = backup_repository_make(url, secrets, CLUSTER_REPOSITORY, &check->arena);
     if (!request.repository || !probe_repository_keep(check, *request.repository) || !hosts_list(check))
         return err_set(err, ERR_NOMEM, "out of memory");

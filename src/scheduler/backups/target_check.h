@@ -12,6 +12,7 @@ struct target_check {
     uint64_t id; /* 0: there is no check */
     uint64_t polled_ms, followers_due_ms;
     bool expects_backups; /* the state listed cluster backups when the check began */
+    bool is_current;      /* the cluster already uses this URL */
     struct arena arena;
     Conclave__Backup__Repository *repository;
     struct backup_worker *worker;

@@ -157,6 +157,7 @@ static void report_fill(const struct backup_check *check, struct check_report *r
     out->hosts = ret->list;
     out->has_agents = out->has_agents_passed = out->has_followers = out->has_followers_passed = true;
     out->has_created = out->created = check->created;
+    out->has_locks_denied = out->locks_denied = check->locks_denied;
     for (size_t i = 0; i < check->host_count; i++) {
         struct backup_host_check *host = &check->hosts[i];
         out->agents += host->agent != 0;
