@@ -91,6 +91,7 @@ def test_the_guide_works_as_written(bed, target):
     user.type("volume history", "backup +off-site")
     user.stands_for["POINT"] = point = points(bed, "backup")[0]
     bed.shell("shop-db", "echo second >/data/rows")
+    user.type("backup pin", f"{point} .* is pinned")
     user.type("--keep-monthly")
     assert bed.shell("shop-db", "cat /data/rows").stdout == "first\n"
     bed.cli("volume", "rm", "--purge", "old_orders")

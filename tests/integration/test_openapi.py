@@ -195,6 +195,8 @@ def import_volume(api, agent):
     point = api.wait("getVolumeJob", lambda found: found["state"] == "done", job=job)["volumes"][0]["point"]
     api.wait("getVolumeJob", lambda found: found["state"] == "done", job=api("restoreVolume", {}, point=point)["job"])
     api("listRestorePoints")
+    api("pinBackup", {"name": "kept"}, expect=409, point=point)
+    api("unpinBackup", point=point)
     api("deleteRestorePoint", point=point)
     api("setVolumeProtections", {"protections": [{"volume": "restored", "enabled": True, "keep": 2}]})
     api("deleteVolume", number=volume["number"])

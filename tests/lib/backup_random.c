@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "point_random.h"
+#include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/backups/recovery.h"
 #include "scheduler/state/command.h"
 
@@ -112,6 +113,12 @@ static struct made random_recovery(struct draw *draw, const struct state *state)
                 .volume = below(draw, 4), .note = (char *)"cannot restore data");
 }
 
+static struct made random_pin(struct draw *draw) {
+    const uint64_t point = ID_FIRST + below(draw, 16);
+    if (below(draw, 2)) return MAKE(backup_unpin, .point = point);
+    return MAKE(backup_pin, .point = point, .name = below(draw, 2) ? (char *)"kept" : NULL);
+}
+
 struct made backup_random(struct draw *draw, const struct state *state) {
     if (!state_keeps_points(state) || below(draw, 4)) return point_random(draw, state);
     const struct volume *volume = volume_draw(draw, state);
@@ -121,6 +128,7 @@ struct made backup_random(struct draw *draw, const struct state *state) {
     if (kind == 33 && state_config(state)->level >= RECOVERY_LEVEL && below(draw, 4))
         return random_recovery(draw, state);
     if (kind == 33) return MAKE(backup_resume, );
+    if (kind == 31 && state_config(state)->level >= BACKUP_HOLDS_LEVEL && below(draw, 2)) return random_pin(draw);
     if (kind == 32)
         return MAKE(backup_tested, .role = (char *)"*", .stack = (char *)"shop", .duration_ms = 1,
                     .error = below(draw, 2) ? (char *)"db is unhealthy" : NULL);

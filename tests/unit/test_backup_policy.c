@@ -15,6 +15,7 @@
 #include "scheduler/planner/backup_manifest.h"
 #include "scheduler/planner/backup_policy.h"
 #include "scheduler/planner/point_policy.h"
+#include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/backups/recovery.h"
 #include "scheduler/state/points/protections.h"
 #include "scheduler/state/points/volume_jobs.h"
@@ -51,9 +52,10 @@ static struct model {
     struct point_policy points;
     struct backup_leases leases;
     struct worker workers[WORKERS_MAX];
-    bool cut[AGENTS + 2]; /* by agent number, with room for one spare agent */
-    uint32_t failure;     /* of all work from now on */
-    unsigned slowness_s;  /* the longest that work takes */
+    bool cut[AGENTS + 2];  /* by agent number, with room for one spare agent */
+    uint32_t failure;      /* of all work from now on */
+    unsigned slowness_s;   /* the longest that work takes */
+    uint64_t volume_bytes; /* in each upload from now on */
     /* the storage */
     Conclave__Backup__Manifest *manifests[MANIFESTS_MAX]; /* the oldest first */
     size_t manifest_count;
@@ -236,6 +238,8 @@ static void release(const struct backup_repository *r, uint32_t failure, char *s
     if (!failure && r->work == BACKUP_WORK(RETAIN) && !r->revoked) reconcile();
     backup_end_make(m.w.state, r, failure, "the model failed it", &end);
     end.command.snapshot = backup.snapshot = snapshot;
+    end.command.has_bytes = m.volume_bytes != 0;
+    end.command.bytes = m.volume_bytes;
     end.command.backups = &list;
     end.command.n_backups = !failure && r->work == BACKUP_WORK(WRITE);
     if (r->agent && !r->revoked && !failure) {
@@ -460,6 +464,41 @@ static void an_upload_continues_across_a_leader_change(void **unused) {
     pass_seconds(30);
     assert_false(backup_run_is_active(target()));
     assert_string_equal(target()->run_error, "");
+}
+
+static uint64_t back_up_megabytes(uint64_t megabytes) {
+    m.volume_bytes = megabytes << 20;
+    runs_succeed(1);
+    return volume_backup(m.w.state, data())->id;
+}
+
+static void only_the_largest_and_the_newest_holds_of_a_volume_stay(void **unused) {
+    (void)unused;
+    const uint64_t halved = back_up_megabytes(2000), largest = back_up_megabytes(1000);
+    const uint64_t larger = back_up_megabytes(400), small = back_up_megabytes(100), newest = back_up_megabytes(30);
+    (void)back_up_megabytes(1);
+    runs_succeed(KEEP + 1);
+    assert_true(bits_has(&m.stored, largest) && bits_has(&m.stored, larger) && bits_has(&m.stored, newest));
+    assert_false(bits_has(&m.stored, halved) || bits_has(&m.stored, small));
+
+    m.now_ms += backup_hold_ms(target());
+    runs_succeed(KEEP + 1);
+    assert_false(bits_has(&m.stored, largest));
+}
+
+static void a_volume_has_a_limited_number_of_pins(void **unused) {
+    uint64_t pinned[VOLUME_PINS_MAX];
+    (void)unused;
+    for (size_t i = 0; i < VOLUME_PINS_MAX; i++)
+        APPLY(backup_pin, .point = pinned[i] = back_up_megabytes(1));
+    const uint64_t latest_id = back_up_megabytes(1);
+    assert_int_equal(DO(backup_pin, .point = latest_id), OUTCOME_REFUSED);
+    APPLY(backup_pin, .point = pinned[1], .name = (char *)"renamed");
+    APPLY(backup_unpin, .point = pinned[0]);
+    APPLY(backup_pin, .point = latest_id);
+    runs_succeed(KEEP + 1);
+    for (size_t i = 0; i < VOLUME_PINS_MAX; i++)
+        assert_int_equal(bits_has(&m.stored, pinned[i]), i > 0);
 }
 
 static void a_restore_keeps_its_backup_and_postpones_pruning(void **unused) {
@@ -777,6 +816,8 @@ int main(void) {
         TEST(a_lost_machine_fails_the_run_and_keeps_its_last_backup),
         TEST(a_failing_target_ends_the_run_and_is_retried),
         TEST(an_upload_continues_across_a_leader_change),
+        TEST(only_the_largest_and_the_newest_holds_of_a_volume_stay),
+        TEST(a_volume_has_a_limited_number_of_pins),
         TEST(a_restore_keeps_its_backup_and_postpones_pruning),
         TEST(restored_masters_wait_and_then_learn_the_later_backups),
         TEST(rolled_back_masters_do_not_prune_what_they_have_forgotten),

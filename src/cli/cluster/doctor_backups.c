@@ -1,7 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Notes what a restore would lack. Failed and late backups raise alarms, which another check reports as problems. */
+#include <string.h>
+
 #include "cli/cluster/doctor.h"
 #include "cli/offsite/status_client.h"
+
+#define IMAGES_NAMED 10
+
+static void images_note(const BackupStatus *status, struct findings *f) {
+    static const char advice[] = "keep the registry available, or store the image with conclave image push";
+    size_t count = 0;
+    for (size_t i = 0; i < status->n_dependencies; i++) {
+        const Conclave__BackupApi__Dependency *d = status->dependencies[i];
+        if (strcmp(d->kind, "image") != 0 || ++count > IMAGES_NAMED) continue;
+        findings_add(f, VERDICT_NOTE, advice, "no backup has image %.200s, so a restored %.80s needs its registry",
+                     d->name, d->service);
+    }
+    if (count > IMAGES_NAMED)
+        findings_add(f, VERDICT_NOTE, "see conclave backup status", "more images are only in their registries");
+}
 
 void doctor_backups(const struct survey *s, struct findings *f) {
     static const char details[] = "see conclave backup status";
@@ -20,4 +37,5 @@ void doctor_backups(const struct survey *s, struct findings *f) {
                  backup_volumes_summary(status, line));
     findings_add(f, is_tested ? VERDICT_OK : VERDICT_NOTE, status->last_test ? NULL : "conclave backup test STACK",
                  "%s", backup_test_summary(status, line));
+    images_note(status, f);
 }

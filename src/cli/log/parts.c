@@ -87,6 +87,8 @@ static const struct row {
     {"backup_resume", "backups", NULL},
     {"recovery_begin", "backups agent#agents", NULL},
     {"recovery_step", "backups phase=phase volume#volume", NULL},
+    {"backup_pin", "point=point name=name", NULL},
+    {"backup_unpin", "point=point", NULL},
     {"backup_tested", "stack=stack role=role", NULL},
     {"backup_begin", "backups work=work role=role lease=lease", NULL},
     {"backup_end", "backups role=role lease=lease failure=failure", NULL},

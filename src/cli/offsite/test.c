@@ -13,6 +13,7 @@
 #include "cli/service/stack_roles.h"
 #include "cli/term/interrupt.h"
 #include "services/spec/backup_test.h"
+#include "wire/pushed_image.h"
 
 #define POLL_MS         200
 #define WAIT_DEFAULT_MS 300000
@@ -178,6 +179,20 @@ static int services_test(struct test *t) {
     return rc;
 }
 
+/* A machine that has an image does not ask its registry, so a test says nothing about the registry. */
+static void images_note(const struct test *t) {
+    for (size_t i = 0; i < t->stack.count; i++) {
+        const char *image = t->stack.services[i].put.spec->image;
+        bool is_noted = !image || image_is_pushed(image);
+        for (size_t k = 0; k < i && !is_noted; k++)
+            is_noted = t->stack.services[k].put.spec->image && !strcmp(t->stack.services[k].put.spec->image, image);
+        if (!is_noted)
+            stack_report("note: image %s is not in the backups, and this test may use a cached copy; a restore on "
+                         "other machines needs its registry",
+                         image);
+    }
+}
+
 /* ---- cleanup ---- */
 
 /* The leader removes the lease after everything else. */
@@ -237,6 +252,7 @@ static int run(struct test *t) {
     const uint64_t begun_ms = clock_mono_ms();
     int rc = services_read(t);
     if (rc == 0) rc = backups_find(t);
+    if (rc == 0) images_note(t);
     t->stack.wait_ms = t->wait_ms;
     t->stack.leader_judges = t->client.submits;
     if (rc == 0) rc = test_stack_isolate(&t->stack, &t->client.err);

@@ -11,7 +11,7 @@ struct restore {
     struct volume_query query;
     struct waiting waiting;
     const char *from, *new_name;
-    bool cancel, force;
+    bool cancel, force, evict;
 };
 
 /* A backup has the same data and time as the snapshot that it was made from, which is faster to restore. */
@@ -96,6 +96,7 @@ static int restore_run(struct restore *r) {
         return err_set(&c->err, ERR_EXISTS, "the restore points of %.60s belong to role %.40s; select it with --role",
                        point->volume, point->role);
     body.name = (char *)r->new_name;
+    body.has_evict = body.evict = r->evict;
     body.has_volume = volume && volume->current && !r->new_name && r->query.machine;
     body.volume = volume ? volume->number : 0;
     rc = service_post(c, API_BODY(restore_volume, &body, &started, .point = point->id), &c->sent);
@@ -108,6 +109,9 @@ static int restore_run(struct restore *r) {
     }
     rc = volume_job_await(c, started->job, r->waiting.ms, &job);
     if (job && c->o.output != OUTPUT_TABLE) print_row(&job->base);
+    if (rc && job && job->lacks_space && !r->evict)
+        stack_report("note: --evict makes space by deleting the role's recent trash, replaced data and automatic "
+                     "snapshots");
     if (rc) return rc;
     CHECK(job);
     result_report(c, job);
@@ -155,6 +159,8 @@ int volume_restore_main(int argc, char **argv) {
         {"from", FLAG_STRING, &r.from, 1, 64, false, "POINT",
          "ID from conclave volume history (default: the newest snapshot, backup or removed volume)"},
         {"as", FLAG_STRING, &r.new_name, 1, 255, false, "NAME", "restore into a new volume, and stop nothing"},
+        {"evict", FLAG_BOOL, &r.evict,
+         .help = "if space is short, delete the role's restore points, except manual ones"},
         {"cancel", FLAG_BOOL, &r.cancel, .help = "cancel the volume's restore"},
         {"force", FLAG_BOOL, &r.force, .help = "with --cancel, also cancel a restore that is replacing the data"},
         {"detach,d", FLAG_BOOL, &r.waiting.detach, .help = "do not wait for the restore to finish"},

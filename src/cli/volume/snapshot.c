@@ -2,6 +2,7 @@
  * conclave volume snapshot and conclave volume history. */
 #include <inttypes.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "cli/service/points/client.h"
 #include "cli/term/list.h"
@@ -101,13 +102,38 @@ static const char *revision_cell(const void *row, char ret[CELL_BYTES]) {
     return point->revision ? cell_printf(ret, "%" PRIu64, point->revision) : NULL;
 }
 
+static const char *kept_cell(const void *row, char ret[CELL_BYTES]) {
+    const PointRow *point = row;
+    if (point->name) return cell_printf(ret, "pinned as %.63s", point->name);
+    if (point->pinned) return "pinned";
+    return point->has_held_until_wall_ms ? "held" : NULL;
+}
+
 static const struct column columns[] = {
-    {"POINT", .field = "id"},          {"VOLUME", .field = "volume"},
-    {"TIME", .cell = time_cell},       {"KIND", .field = "kind"},
-    {"MACHINE", .cell = machine_cell}, {"REVISION", .cell = revision_cell},
-    {"CAUSE", .field = "cause"},       {"SIZE", .cell = size_cell},
-    {"ROLE", .field = "role"},         {0},
+    {"POINT", .field = "id"},
+    {"VOLUME", .field = "volume"},
+    {"TIME", .cell = time_cell},
+    {"KIND", .field = "kind"},
+    {"MACHINE", .cell = machine_cell},
+    {"REVISION", .cell = revision_cell},
+    {"CAUSE", .field = "cause"},
+    {"SIZE", .cell = size_cell},
+    {"ROLE", .field = "role"},
+    {"KEPT", .cell = kept_cell},
+    {0},
 };
+
+/* The last column appears only if it has a value. */
+static void history_print(const struct service_client *c, const PointList *list) {
+    struct column shown[ARRAY_SIZE(columns)];
+    char cell[CELL_BYTES];
+    bool has_kept = false;
+    memcpy(shown, columns, sizeof shown);
+    for (size_t i = 0; i < list->n_points && !has_kept; i++)
+        has_kept = kept_cell(list->points[i], cell) != NULL;
+    if (!has_kept) shown[ARRAY_SIZE(shown) - 2] = (struct column){0};
+    list_print(c->o.output, shown, list->points, list->n_points, &list->base);
+}
 
 CLI_COMMAND("volume", "history", volume_history_main, "[VOLUME]",
             .help = "list restore points: snapshots, backups, removed volumes and replaced data",
@@ -122,6 +148,6 @@ int volume_history_main(int argc, char **argv) {
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     if (rest < argc) q.name = argv[rest];
     int rc = points_get(&c, &q, &c.arena, &list);
-    if (rc == 0) list_print(c.o.output, columns, list->points, list->n_points, &list->base);
+    if (rc == 0) history_print(&c, list);
     return service_client_end(&c, rc);
 }

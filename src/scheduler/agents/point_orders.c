@@ -7,6 +7,7 @@
 #include "base/hex.h"
 #include "net/credential.h"
 #include "scheduler/planner/replica_verdict.h"
+#include "scheduler/state/backups/backup_lineage.h"
 #include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/timeline.h"
@@ -217,6 +218,7 @@ static void restore_add(const struct ordering *o, const struct volume_job *job, 
     order->replaced = item->replaced ? item->replaced : volume_job_point_id(job, i, o->agent->uuid);
     order->origin = origin_make(o, v, job);
     order->has_creates = order->creates = item->creates || (!volume_replicated(v) && v->found == FOUND(MISSING));
+    order->has_evicts = order->evicts = job->evicts;
     order->has_standby = order->standby = !is_home;
     if (source && source != o->agent) {
         order->source = source->http;
@@ -250,8 +252,10 @@ bool point_orders_make(const struct volume_job_scene *scene, const struct agent 
         for (uint32_t i = 0; volume_job_restores(job) && i < job->item_count; i++)
             restore_add(&o, job, i);
     }
-    for (const struct point *p = NULL; (p = point_of_agent_after(state, agent, p));)
+    for (const struct point *p = NULL; (p = point_of_agent_after(state, agent, p));) {
         if (p->removing) APPEND(&o, ret, deletions, p->id);
+        if (point_is_spare(state, p)) APPEND(&o, ret, spares, p->id);
+    }
     uploads_add(&o);
     return !arena->error;
 }

@@ -130,6 +130,8 @@
     X(backup_resume, BackupResume, 5)                                                                                  \
     X(recovery_begin, RecoveryBegin, 6)                                                                                \
     X(recovery_step, RecoveryStep, 6)                                                                                  \
+    X(backup_pin, BackupPin, 6)                                                                                        \
+    X(backup_unpin, BackupUnpin, 6)                                                                                    \
     X(job_rewind, JobRewind, 5)                                                                                        \
     X(backup_key_reserve, BackupKeyReserve, 5)                                                                         \
     X(backup_key_reveal, BackupKeyReveal, 5)                                                                           \
@@ -175,6 +177,7 @@
     X(log, deployment, 1300, 6)                                                                                        \
     X(log, stack_rollback, 1300, 6)                                                                                    \
     X(log, stack_rollback, 1301, 6)                                                                                    \
+    X(log, volume_restore, 1500, 6)                                                                                    \
     X(log, command, 5, 5)                                                                                              \
     X(log, member_replace, 1130, 5)                                                                                    \
     X(log, config, 1150, 5)                                                                                            \

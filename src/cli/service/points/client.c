@@ -64,7 +64,8 @@ int point_find(struct service_client *c, const struct volume_query *q, const cha
     *ret = NULL;
     for (size_t i = 0; rc == 0 && i < list->n_points; i++) {
         PointRow *point = list->points[i];
-        if (strncasecmp(point->id, id, strlen(id)) != 0 || strcmp(point->volume, q->name) != 0) continue;
+        bool matches = !strncasecmp(point->id, id, strlen(id)) || (point->name && !strcmp(point->name, id));
+        if (!matches || strcmp(point->volume, q->name) != 0) continue;
         if (*ret)
             return err_set(&c->err, ERR_EXISTS, "'%.20s' matches restore points %s and %s; specify the whole ID", id,
                            (*ret)->id, point->id);
@@ -152,6 +153,9 @@ void restored_volumes_print(const struct service_client *c, const VolumeJob *job
         service_say(c, "%s on %s: restored to %.19sZ (restore point %s)", v->name, v->machine,
                     wall_text(v->data_wall_ms, time), v->point);
     }
+    (void)fflush(stdout);
+    for (size_t i = 0; i < job->n_notes; i++)
+        stack_report("warning: %s", job->notes[i]);
 }
 
 static bool job_has_volume(const VolumeJob *job, const char *name) {

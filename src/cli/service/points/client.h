@@ -21,7 +21,7 @@ typedef Conclave__PointApi__Job VolumeJob;
 int points_get(struct service_client *c, const struct volume_query *q, struct arena *arena, PointList **ret);
 /* The same for one volume, into the client's arena. Fails if there is none, or if they belong to several roles. */
 int points_of_volume(struct service_client *c, const struct volume_query *q, PointList **ret);
-/* Finds a restore point of the volume by a prefix of its ID. */
+/* Finds a restore point of the volume by a prefix of its ID, or by the name of its pin. */
 int point_find(struct service_client *c, const struct volume_query *q, const char *id, PointRow **ret);
 /* Fails unless the cluster supports restore points. */
 int points_require(struct service_client *c);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Lists, creates, restores and deletes restore points. */
+ * Lists, creates, restores, pins and deletes restore points. */
 #include <stdio.h>
 
 #include "conclave/point_api.pb-c.h"
@@ -9,6 +9,7 @@
 #include "scheduler/api/points/point_calls.h"
 #include "scheduler/api/volumes/reserved_machines.h"
 #include "scheduler/api/volumes/volume_rights.h"
+#include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/points/data_plan.h"
 
 void serve_list_restore_points(struct call *call) {
@@ -23,6 +24,25 @@ void serve_delete_restore_point(struct call *call) {
     if (!point || !call_may_change_volume(call, point->role, point->name)) return;
     uint64_t id = point->id;
     call_propose(call, COMMAND(point_remove, .n_points = 1, .points = &id, .reason = POINT_REMOVAL(PURGE)), NULL);
+}
+
+void serve_pin_backup(struct call *call) {
+    const struct point *point = call_point(call);
+    if (!point || !call_may_change_volume(call, point->role, point->name)) return;
+    const Conclave__PointApi__Pin *body = call_body_or_reply(call);
+    struct err err;
+    if (!body) return;
+    int rc = backup_pin_check(call->lead->state, point, body->name ? body->name : "", &err);
+    if (rc)
+        call_reply_text(call, rc == ERR_INVALID ? 400 : 409, err.text);
+    else
+        call_propose(call, COMMAND(backup_pin, .point = point->id, .name = body->name), NULL);
+}
+
+void serve_unpin_backup(struct call *call) {
+    const struct point *point = call_point(call);
+    if (!point || !call_may_change_volume(call, point->role, point->name)) return;
+    call_propose(call, COMMAND(backup_unpin, .point = point->id), NULL);
 }
 
 static void obstacle_reply(const struct call *call, const struct data_obstacle *obstacle) {
@@ -102,6 +122,7 @@ void serve_restore_volume(struct call *call) {
     restore.has_volume = body->has_volume;
     restore.volume = body->volume;
     restore.new_name = body->name;
+    restore.has_evict = restore.evict = body->evict;
     if (body->machine && !home_select(call, point, body->machine, &restore)) return;
     if (!data_plan_of_restore(state, &restore, &plan)) {
         obstacle_reply(call, &plan.obstacle);

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Shows and cancels a snapshot or restore. */
 #include "conclave/point_api.pb-c.h"
+#include "conclave/point_link.pb-c.h"
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/points/point_calls.h"
+#include "scheduler/api/points/restore_notes.h"
 #include "scheduler/api/volumes/volume_rights.h"
 #include "scheduler/state/points/volume_jobs.h"
 
@@ -48,6 +50,7 @@ void serve_get_volume_job(struct call *call) {
     if (volume_job_is_active(job)) member_u64(&w, "copied_bytes", job->copied_bytes);
     if (*job->detail) member_string(&w, "reason", job->detail);
     member_u64(&w, "created_wall_ms", job->created_wall_ms);
+    if (job->failure == CONCLAVE__POINT_LINK__PROGRESS__FAILURE__NO_SPACE) member_bool(&w, "lacks_space", true);
     if (job->committed) member_bool(&w, "committed", true);
     if (*job->stack) member_string(&w, "stack", job->stack);
     if (job->to) member_u64(&w, "from_revision", job->from);
@@ -56,6 +59,7 @@ void serve_get_volume_job(struct call *call) {
     for (uint32_t i = 0; i < job->item_count; i++)
         item_write(&w, state, volume_job_item(state, job, i));
     json_end_array(&w);
+    restore_notes_write(&w, state, job);
     json_end_object(&w);
     call_reply_json(call, &body);
     buf_done(&body);

@@ -5,6 +5,7 @@
 
 #include "scheduler/apply/points/apply_points.h"
 #include "scheduler/state/backups/backup_change.h"
+#include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/backups/backup_status.h"
 #include "wire/replica.h"
 
@@ -12,11 +13,12 @@ typedef Conclave__Log__BackupInventory Inventory;
 
 static bool point_is_needed(const struct state *state, const struct point *point) {
     if (point->upload > state_backup_target(state)->published || point_is_in_use(state, point)) return true;
+    if (point->pinned || backup_is_held(state, point)) return true;
     for (const struct volume *v = NULL; (v = family_after(state_family(state, point->role, point->name), v));) {
         if (v->staged_backup == point->id && volume_is_backed_up(state, v)) return true;
-        if ((uuid_same(v->mark, point->mark) || v->restored_from == point->id) &&
-            volume_manifest_backup(state, v) == point)
-            return true;
+        bool is_related =
+            uuid_same(v->mark, point->mark) || v->restored_from == point->id || v->inherited_backup == point->id;
+        if (is_related && volume_manifest_backup(state, v) == point) return true;
     }
     return false;
 }

@@ -2,10 +2,12 @@
  * Takes and releases the leases of repositories, and records the results (invariant one_backup_writer). */
 #include <string.h>
 
+#include "scheduler/apply/backups/apply_backup_holds.h"
 #include "scheduler/apply/points/apply_points.h"
 #include "scheduler/apply/volumes/apply_volumes.h"
 #include "scheduler/state/backups/backup_change.h"
 #include "scheduler/state/backups/backup_groups.h"
+#include "scheduler/state/backups/backup_lineage.h"
 #include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/volumes/volume_change.h"
 
@@ -142,7 +144,10 @@ static void volume_upload_end(struct apply *a, struct backup_repository *r, cons
     }
     if (!source || !point_is_usable(source)) return; /* files may have been deleted while restic read them */
     const bool is_first = !volume_backup(a->state, found);
+    const struct point *previous = volume_previous_backup(a->state, found);
     struct point *backup = volume_backup_record(a, r, source, c);
+    if (a->state->config.level >= BACKUP_LINEAGE_LEVEL) point_change(a->state, source)->volume_backup = backup->id;
+    shrunk_backup_hold(a->state, found, previous, backup);
     struct volume *volume = volume_change(a->state, found);
     volume->backup_job = source->job;
     backup->staged = !is_first && backup_group_missing(a->state, volume);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "scheduler/apply/points/apply_points.h"
+#include "scheduler/state/backups/backup_lineage.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/timeline.h"
 #include "scheduler/state/volumes/volume_change.h"
@@ -93,6 +94,7 @@ static struct point *point_add(struct apply *a, const struct agent *agent, const
     expiry_start(a->state, point);
     point_join(a->state, point);
     if (!volume || volume->phase != VOLUME_REMOVING || !goes_with(a->state, point, volume)) return point;
+    if (point->kind == POINT_KIND(TRASH)) point->volume_backup = trashed_volume_backup(a->state, volume);
     /* The agent created the point before it learned of the removal. */
     point->orphaned = is_automatic(point);
     point->removing = volume->disposal == DISPOSAL_PURGE;

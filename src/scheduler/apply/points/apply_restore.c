@@ -9,6 +9,7 @@
 #include "scheduler/apply/services/apply_stacks.h"
 #include "scheduler/apply/volumes/apply_volumes.h"
 #include "scheduler/apply/volumes/apply_written_files.h"
+#include "scheduler/state/backups/backup_lineage.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/points/rollback_data.h"
 #include "scheduler/state/services/order.h"
@@ -27,6 +28,7 @@ void restore_items_add(struct apply *a, struct volume_job *job, const struct dat
         item->wall_ms = point->wall_ms;
         item->bytes = point->bytes;
         item->creates = !planned->volume;
+        item->inherits = restored_point_backup(a->state, point, volume);
         if (item->creates && !strcmp(planned->name, point->name)) text_set(&item->writers, point->writers);
         if (item->creates && point_is_backup(point) && !strcmp(planned->name, point->name))
             volume->restored_from = point->id;
@@ -46,6 +48,7 @@ enum outcome_code apply_volume_restore(struct apply *a, const Conclave__Log__Vol
     if (!data_plan_of_restore(a->state, c, &plan)) return data_obstacle_refuse(a, &plan.obstacle);
     const struct data_item *item = &plan.items[0];
     struct volume_job *job = volume_job_add(a, c->job, item->point->role, POINT_CAUSE(RESTORE), VOLUME_JOB_PREPARING);
+    job->evicts = c->evict;
     if (!c->new_name) text_set(&job->stack, item->volume ? volume_stack_name(item->volume) : item->point->stack);
     restore_items_add(a, job, &plan);
     return OUTCOME_OK;
@@ -184,6 +187,10 @@ static void volume_release(struct apply *a, const struct volume_job *job, const 
     /* A local directory is replaced atomically. Under restored masters, only the agent knows how far it got. */
     if (failed && job->committed && !job->stale && volume_on_device(volume)) volume->incomplete = true;
     if (!failed) volume->incomplete = false;
+    if (!failed && item->inherits) {
+        volume->inherited_backup = item->inherits;
+        volume->inherited_at = a->state->point_last;
+    }
     volume->held = volume->incomplete;
     volume->restore_job = 0;
     if (!item->creates || !volume_current(volume) || volume_persistent(volume)) return;

@@ -2,9 +2,11 @@
 #include "scheduler/reader/backups/backup_alarms.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/alarm_quota.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
+#include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/backups/restore_tests.h"
 
@@ -114,4 +116,32 @@ void backup_alarms(const struct state *state, uint64_t wall_ms, struct alarms *r
     volumes_check(state, wall_ms, ret);
     images_check(state, ret);
     tests_check(state, ret);
+}
+
+/* The warning ends when the volume has regained its size, or a user has pinned or released the backup. */
+static const struct volume *shrunk_volume(const struct state *state, const struct point *point) {
+    const struct volume *volume = backup_is_held(state, point) && !point->pinned ? point_volume(state, point) : NULL;
+    const struct point *latest = volume ? volume_backup(state, volume) : NULL;
+    return latest && backup_has_shrunk(point, latest) ? volume : NULL;
+}
+
+void backup_warnings(const struct state *state, backup_role_filter *is_wanted, const void *ctx, struct alarms *ret) {
+    struct alarm_quota quota = {0};
+    char next[sizeof ret->items->next], role[STATE_ID_MAX + 16];
+    if (!state_backup_target(state)) return;
+    for (const struct point *p = NULL; (p = state_point_next(state, p ? p->number : 0));) {
+        const struct volume *volume = shrunk_volume(state, p);
+        if (!volume || (is_wanted && !is_wanted(ctx, p->role)) || !alarm_quota_take(&quota, p->role)) continue;
+        (void)snprintf(role, sizeof role, strcmp(p->role, "*") ? " --role %s" : "%.0s", p->role);
+        (void)snprintf(next, sizeof next,
+                       "if it has lost data, run conclave volume restore %.200s --from " POINT_ID_FORMAT
+                       "%.200s; otherwise, run conclave backup unpin %.200s " POINT_ID_FORMAT "%.200s",
+                       p->name, p->id, role, p->name, p->id, role);
+        alarms_add(ret, "VOLUME_SHRANK", 0, next,
+                   "volume %.80s has shrunk from %" PRIu64 " to %" PRIu64 " KB, so its backup " POINT_ID_FORMAT
+                   " is held",
+                   p->name, p->bytes >> 10, volume_backup(state, volume)->bytes >> 10, p->id);
+        alarms_last_about(ret, p->number);
+        alarms_last_only_warns(ret);
+    }
 }

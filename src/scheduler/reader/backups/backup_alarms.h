@@ -8,4 +8,8 @@
 
 void backup_alarms(const struct state *state, uint64_t wall_ms, struct alarms *ret);
 
+typedef bool backup_role_filter(const void *ctx, const char *role);
+/* Adds the warnings that are no failure of a backup. Without a filter, it adds those of all roles. */
+void backup_warnings(const struct state *state, backup_role_filter *is_wanted, const void *ctx, struct alarms *ret);
+
 #endif

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "scheduler/reader/backups/backup_alarms.h"
+#include "scheduler/reader/backups/backup_dependencies.h"
 #include "scheduler/reader/volumes/point_rows.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
 #include "scheduler/state/backups/backup_status.h"
@@ -166,18 +167,33 @@ static void image_counts_write(struct json_writer *w, const struct state *state)
     member_u64(w, "images_pending", pending);
 }
 
-static void problems_write(struct json_writer *w, const struct state *state) {
-    struct alarms alarms = {0};
-    backup_alarms(state, clock_wall_ms(), &alarms);
-    member_array(w, "problems");
-    for (unsigned i = 0; i < alarms.n; i++) {
+static void alarms_write(struct json_writer *w, const char *key, const struct alarms *alarms) {
+    member_array(w, key);
+    for (unsigned i = 0; i < alarms->n; i++) {
         json_begin_object(w);
-        member_string(w, "code", alarms.items[i].code);
-        member_string(w, "text", alarms.items[i].text);
-        member_string(w, "next", alarms.items[i].next);
+        member_string(w, "code", alarms->items[i].code);
+        member_string(w, "text", alarms->items[i].text);
+        member_string(w, "next", alarms->items[i].next);
         json_end_object(w);
     }
     json_end_array(w);
+}
+
+static void problems_write(struct json_writer *w, const struct state *state) {
+    struct alarms alarms = {0};
+    backup_alarms(state, clock_wall_ms(), &alarms);
+    alarms_write(w, "problems", &alarms);
+}
+
+static bool role_is_listed(const void *listing, const char *role) {
+    const struct listing *l = listing;
+    return (!*l->q->role || !strcmp(l->q->role, role)) && caller_sees_role(l->view->caller, role);
+}
+
+static void warnings_write(struct json_writer *w, const struct question *q, const struct view *view) {
+    struct alarms alarms = {0};
+    backup_warnings(view->state, role_is_listed, &(struct listing){.q = q, .view = view}, &alarms);
+    if (alarms.n) alarms_write(w, "warnings", &alarms);
 }
 
 static void target_write(struct json_writer *w, const struct state *state, const struct backup_target *target) {
@@ -219,4 +235,6 @@ void backup_status_write(struct json_writer *w, const struct question *q, const 
         test_write(w, view);
     }
     volumes_list(w, q, view);
+    warnings_write(w, q, view);
+    if (target) backup_dependencies_write(w, q, view);
 }

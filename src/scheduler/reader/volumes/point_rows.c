@@ -8,6 +8,7 @@
 #include "base/array.h"
 #include "base/clock.h"
 #include "scheduler/reader/volumes/volume_rows.h"
+#include "scheduler/state/backups/backup_holds.h"
 #include "wire/prometheus.h"
 
 char *point_id_text(uint64_t id, char ret[POINT_ID_TEXT]) {
@@ -70,6 +71,10 @@ static void row_write(struct json_writer *w, const struct view *view, const stru
     if (point->revision) member_u64(w, "revision", point->revision);
     if (expiry_ms != UINT64_MAX)
         member_u64(w, "expires_wall_ms", time_add(clock_wall_ms(), view_ms_until(view, expiry_ms)));
+    if (point->pinned) member_bool(w, "pinned", true);
+    if (*point->label) member_string(w, "name", point->label);
+    if (backup_is_held(view->state, point))
+        member_u64(w, "held_until_wall_ms", time_add(clock_wall_ms(), view_ms_until(view, point->held_until_ms)));
     json_end_object(w);
 }
 

@@ -88,9 +88,14 @@ bool image_backup_valid(const char *role, const char *digest, const char *snapsh
 
 /* ---- volumes ---- */
 
-static bool is_backup_of(const struct point *p, const struct volume *volume, uint64_t upload_max) {
-    return point_is_backup(p) && !p->damaged && !p->staged && p->upload <= upload_max &&
-           !strcmp(p->name, volume->name) && !strcmp(p->role, volume->role);
+struct backup_filter {
+    const char *role, *name;
+    uint64_t upload_max;
+};
+
+static bool is_selected(const struct point *p, const struct backup_filter *filter) {
+    return p && point_is_backup(p) && !p->damaged && !p->staged && p->upload <= filter->upload_max &&
+           !strcmp(p->name, filter->name) && !strcmp(p->role, filter->role);
 }
 
 /* The order of uploads counts where it is known, because an agent's clock may have been wrong. */
@@ -99,13 +104,27 @@ static bool backup_is_newer(const struct point *a, const struct point *b) {
     return point_is_newer(a, b);
 }
 
-static const struct point *newest_backup(const struct state *state, const struct volume *volume, uint64_t upload_max) {
+static const struct point *newest_of_mark(const struct state *state, const uint8_t mark[16],
+                                          const struct backup_filter *filter) {
     const struct point *newest = NULL;
-    for (const struct point *p = NULL; (p = backup_of_mark_after(state, volume->mark, p));)
-        if (is_backup_of(p, volume, upload_max) && (!newest || backup_is_newer(p, newest))) newest = p;
-    if (newest) return newest;
+    for (const struct point *p = NULL; (p = backup_of_mark_after(state, mark, p));)
+        if (is_selected(p, filter) && (!newest || backup_is_newer(p, newest))) newest = p;
+    return newest;
+}
+
+static const struct point *newest_backup(const struct state *state, const struct volume *volume, uint64_t upload_max) {
+    const struct backup_filter filter = {volume->role, volume->name, upload_max};
+    const struct point *own = newest_of_mark(state, volume->mark, &filter);
+    const struct point *inherited = state_point(state, volume->inherited_backup);
+    /* The volume's own backups from before the restore are of the data that the restore has replaced. */
+    if (is_selected(inherited, &filter) && (!own || own->number <= volume->inherited_at)) return inherited;
+    if (own) return own;
     const struct point *source = state_point(state, volume->restored_from);
-    return source && is_backup_of(source, volume, upload_max) ? source : NULL;
+    return is_selected(source, &filter) ? source : NULL;
+}
+
+const struct point *point_mark_backup(const struct state *state, const struct point *point) {
+    return newest_of_mark(state, point->mark, &(struct backup_filter){point->role, point->name, UINT64_MAX});
 }
 
 const struct point *volume_backup(const struct state *state, const struct volume *volume) {

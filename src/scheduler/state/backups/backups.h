@@ -40,7 +40,10 @@ const struct image_backup *image_backup_find(const struct state *state, const ch
 /* These return the newest undamaged backup, or NULL. The next manifest names it. */
 const struct image_backup *image_backup(const struct state *state, const struct image *image);
 const struct point *volume_backup(const struct state *state, const struct volume *volume);
-/* The same among the backups that precede a manifest. Only those survive the loss of the masters. */
+/* The same for the volume that a point was taken from, which may be gone. */
+const struct point *point_mark_backup(const struct state *state, const struct point *point);
+/* As volume_backup, but among the backups that precede a manifest. Only those survive the loss of the
+ * masters. */
 const struct point *volume_published_backup(const struct state *state, const struct volume *volume);
 /* Returns the usable snapshot that awaits its upload, or NULL. */
 const struct point *volume_upload_point(const struct state *state, const struct volume *volume);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/state/backups/backup_lineage.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/points/protections.h"

@@ -28,14 +28,18 @@
     X(20, writers, TEXT) /* point_origin.h */                                                                          \
     X(21, replicated_bytes, U64)                                                                                       \
     X(22, damaged, FLAG)                                                                                               \
-    X(23, removing, FLAG) /* its deletion is logged; the record stays until the agent has deleted it */                \
-    X(24, since_ms, U64)  /* cluster time at which it was recorded or orphaned */                                      \
-    X(25, keep_ms, U64)   /* the trash setting at that time, so that a lower setting destroys nothing */               \
-    X(26, keep, U32)      /* likewise, the retention count of a snapshot */                                            \
-    X(27, orphaned, FLAG) /* a snapshot whose volume was removed */                                                    \
-    X(28, snapshot, TEXT) /* the restic snapshot of a backup, which has no home */                                     \
-    X(29, upload, U64)    /* the ordinal of that upload; 0: the backup was learned from a manifest */                  \
-    X(35, staged, FLAG)   /* a backup whose group is incomplete, so no manifest names it */
+    X(23, removing, FLAG)       /* its deletion is logged; the record stays until the agent has deleted it */          \
+    X(24, since_ms, U64)        /* cluster time at which it was recorded or orphaned */                                \
+    X(25, keep_ms, U64)         /* the trash setting at that time, so that a lower setting destroys nothing */         \
+    X(26, keep, U32)            /* likewise, the retention count of a snapshot */                                      \
+    X(27, orphaned, FLAG)       /* a snapshot whose volume was removed */                                              \
+    X(28, snapshot, TEXT)       /* the restic snapshot of a backup, which has no home */                               \
+    X(29, upload, U64)          /* the ordinal of that upload; 0: the backup was learned from a manifest */            \
+    X(35, staged, FLAG)         /* a backup whose group is incomplete, so no manifest names it */                      \
+    X(1500, pinned, FLAG)       /* the rest is described in backups/backup_holds.h and backups/backup_lineage.h */     \
+    X(1501, label, TEXT)        /* the name that a user gave to a pinned backup; may be "" */                          \
+    X(1502, held_until_ms, U64) /* cluster time; 0: it is not held */                                                  \
+    X(1503, volume_backup, U64) /* ID of a snapshot's upload, or of the newest backup of a removed volume */
 
 struct point {
     POINT_RECORD(RECORD_FIELD_MEMBER)
@@ -88,7 +92,8 @@ struct protection {
     X(23, with_data, FLAG)                                                                                             \
     X(24, from, U64)                /* ordinal of the stack's latest revision when the job began */                    \
     X(25, revision, U64)            /* ordinal of the revision that the rollback created; 0: none yet */               \
-    X(1300, skipped_machines, BLOB) /* as in StackRollback */
+    X(1300, skipped_machines, BLOB) /* as in StackRollback */                                                          \
+    X(1500, evicts, FLAG)           /* as in VolumeRestore */
 
 struct volume_job {
     VOLUME_JOB_RECORD(RECORD_FIELD_MEMBER)
@@ -102,17 +107,18 @@ struct volume_job {
     X(3, volume, U64) /* number; the record may be gone */                                                             \
     X(4, name, TEXT)                                                                                                   \
     X(5, mark, BYTES16)                                                                                                \
-    X(6, home, BYTES16)  /* of the volume, when the job began */                                                       \
-    X(7, machine, TEXT)  /* likewise */                                                                                \
-    X(8, point, U64)     /* ID of the snapshot to create, or of the point to restore */                                \
-    X(9, wall_ms, U64)   /* the time of that point's data, once it exists */                                           \
-    X(10, bytes, U64)    /* likewise, its size */                                                                      \
-    X(11, done, FLAG)    /* the snapshot exists */                                                                     \
-    X(12, error, TEXT)   /* why the snapshot failed */                                                                 \
-    X(13, creates, FLAG) /* the restore has created the volume */                                                      \
-    X(14, writers, TEXT) /* the slots that get the created volume */                                                   \
-    X(15, replaced, U64) /* ID of the point with the previous data, from INSTALLING on; 0: none */                     \
-    X(16, recovers, U64) /* number of the lost volume that the created one replaces, or 0 */
+    X(6, home, BYTES16)    /* of the volume, when the job began */                                                     \
+    X(7, machine, TEXT)    /* likewise */                                                                              \
+    X(8, point, U64)       /* ID of the snapshot to create, or of the point to restore */                              \
+    X(9, wall_ms, U64)     /* the time of that point's data, once it exists */                                         \
+    X(10, bytes, U64)      /* likewise, its size */                                                                    \
+    X(11, done, FLAG)      /* the snapshot exists */                                                                   \
+    X(12, error, TEXT)     /* why the snapshot failed */                                                               \
+    X(13, creates, FLAG)   /* the restore has created the volume */                                                    \
+    X(14, writers, TEXT)   /* the slots that get the created volume */                                                 \
+    X(15, replaced, U64)   /* ID of the point with the previous data, from INSTALLING on; 0: none */                   \
+    X(16, recovers, U64)   /* number of the lost volume that the created one replaces, or 0 */                         \
+    X(1500, inherits, U64) /* ID of the backup that the volume gets with the restored data, or 0 */
 
 struct volume_job_item {
     VOLUME_JOB_ITEM_RECORD(RECORD_FIELD_MEMBER)

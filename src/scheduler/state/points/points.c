@@ -136,20 +136,6 @@ uint64_t point_expiry_ms(const struct state *state, const struct point *point) {
     return time_add(point->since_ms, point->keep_ms > configured_ms ? point->keep_ms : configured_ms);
 }
 
-/* A snapshot that is being deleted owns the files that it shares until its agent has reported the next one's size. */
-static bool takes_space(const struct state *state, const struct point *point) {
-    const struct agent *agent = point->removing ? point_agent(state, point) : NULL;
-    return !point->removing || (agent && agent->status == AGENT_ACTIVE);
-}
-
-uint64_t role_snapshot_bytes(const struct state *state, const char *role) {
-    uint64_t bytes = 0;
-    for (const struct point *p = NULL; (p = state_point_next(state, p ? p->number : 0));)
-        if (p->kind == POINT_KIND(SNAPSHOT) && role_within(p->role, role) && takes_space(state, p))
-            bytes += p->own_bytes;
-    return bytes;
-}
-
 /* ---- reports ---- */
 
 static bool identity_valid(uint64_t id, uint32_t kind, uint32_t cause, const char *role, const char *name) {

@@ -55,8 +55,6 @@ const struct volume *point_volume(const struct state *state, const struct point 
 bool point_is_newer(const struct point *a, const struct point *b);
 /* Returns the cluster time at which the point expires, or UINT64_MAX if its age does not matter. */
 uint64_t point_expiry_ms(const struct state *state, const struct point *point);
-/* Returns the disk space of the snapshots of the role and those below it. It scans all points. */
-uint64_t role_snapshot_bytes(const struct state *state, const char *role);
 
 static inline uint64_t point_report_own_bytes(const Conclave__Points__Point *found) {
     return found->has_own_bytes ? found->own_bytes : found->bytes;

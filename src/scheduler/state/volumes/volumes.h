@@ -140,7 +140,9 @@ struct volume_list { /* the volumes of a family, or those of a home; oldest firs
     X(976, backup_job, U64) /* the same for its last uploaded snapshot */                                              \
     X(977, staged_backup, U64) /* ID of that backup while it is staged, or 0 */                                        \
     X(978, cache, FLAG) /* a service has declared its name as a cache; kept only while there is a backup target */     \
-    X(1430, follows_drain, FLAG) /* a rollback has restored it on a drained machine, so that drain moves it */
+    X(1430, follows_drain, FLAG)   /* a rollback has restored it on a drained machine, so that drain moves it */       \
+    X(1500, inherited_backup, U64) /* ID of a backup of its data from before a restore (backup_lineage.h), or 0 */     \
+    X(1501, inherited_at, U64)     /* the number of the newest restore point at that time */
 
 struct volume {
     VOLUME_RECORD(RECORD_FIELD_MEMBER)

@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Holds, pins and releases backups (state/backups/backup_holds.h). */
+#ifndef CONCLAVE_SCHEDULER_APPLY_BACKUPS_APPLY_BACKUP_HOLDS_H
+#define CONCLAVE_SCHEDULER_APPLY_BACKUPS_APPLY_BACKUP_HOLDS_H
+
+#include "scheduler/state/backups/backup_holds.h"
+
+/* Holds `previous`, which may be NULL, if the volume's new backup is much smaller. */
+void shrunk_backup_hold(struct state *state, const struct volume *volume, const struct point *previous,
+                        const struct point *backup);
+
+#endif

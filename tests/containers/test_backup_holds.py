@@ -1,0 +1,145 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which backups outlive the retention, and what a restore says about them. The tests share a cluster, in this order."""
+
+import json
+import re
+
+import pytest
+from backup_site import BackupSite
+from marks import needs_root
+from testbed import ANY, isolate, until
+
+pytestmark = needs_root
+ROLE = "--role", "shop"
+
+
+@pytest.fixture(scope="module")
+def site():
+    with BackupSite(isolate("test_backup_retention"), agents=2) as made:
+        made.create_volume("rows")
+        yield made
+
+
+def point(site, wanted):
+    [found] = (row for row in site.get("restore-points")["points"] if row["id"] == wanted)
+    return found
+
+
+def warnings(site):
+    return [row["code"] for row in site.get("backups/status").get("warnings", [])]
+
+
+def advice(text, start):
+    """Returns the words of the command that a message recommends."""
+    return re.search(rf"conclave ({start}[^;\n]*)", text)[1].split()
+
+
+def back_up(site, volume="rows"):
+    site.cli("backup", "run")
+    return site.points(volume)[0]
+
+
+def prune_to(site, *kept):
+    """Backs up twice, so that a prune follows. It must keep only the latest backup and these."""
+    back_up(site)
+    site.run_and_prune()
+    until("the other backups expire", lambda: site.points("rows")[1:] == list(kept))
+
+
+def test_the_last_full_backup_of_a_shrunk_volume_is_held_until_its_release(site):
+    word, full = site.rewrite("rows"), back_up(site)
+    (site.directory("rows") / "large").unlink()
+    (site.directory("rows") / "word").write_text("")
+    prune_to(site, full)
+    assert "held_until_wall_ms" in point(site, full)
+    assert re.search(rf"{full} .* held", site.must("volume", "history", "rows"))
+    assert "VOLUME_SHRANK" in site.must("status")
+    status = site.must("backup", "status")
+
+    site.cli(*advice(status, "volume restore"))
+    assert site.word("rows") == word
+    back_up(site)
+    assert not warnings(site) and full in site.points("rows")
+    site.cli(*advice(status, "backup unpin"))
+    prune_to(site)
+
+
+def test_a_pinned_backup_stays_and_is_restored_by_its_name(site):
+    word, pinned = site.rewrite("rows"), back_up(site)
+    assert pinned in site.must("backup", "pin", "rows", "--name", "year-end")
+    site.rewrite("rows")
+    prune_to(site, pinned)
+    assert "has that name" in site.text("backup", "pin", "rows", "--name", "year-end", status=1)
+    assert "Invalid name" in site.text("backup", "pin", "rows", "--name", "2027", status=64)
+    assert "not a backup" in site.text("backup", "pin", "rows", site.points("rows", "snapshot")[0], status=1)
+
+    site.cli("volume", "restore", "rows", "--from", "year-end")
+    assert site.word("rows") == word
+    site.cli("backup", "unpin", "rows", "year-end")
+    prune_to(site)
+
+
+def test_a_host_without_a_cluster_lists_the_backups_with_the_saved_output_of_setup(site):
+    saved = site.where / "setup.txt"
+    listed = json.loads(site.must("backup", "ls", "--json"))
+    environment = {"CONCLAVE_MASTER": "127.0.0.1:1"}
+    for text in (
+        f"backups go to {site.target.url}; 1 of 1 masters can use it\n\nRecovery key: {site.key}\n\nStore the key.\n",
+        json.dumps({"state": "done", "key": site.key}),
+        json.dumps({"state": "done", "key": site.key}, indent=2),
+    ):
+        saved.write_text(text)
+        command = "backup", "ls", site.target.url, "--key-file", saved, "--json"
+        assert json.loads(site.must(*command, **environment)) == listed
+    saved.write_text("backups go to nowhere\n")
+    assert "invalid recovery key" in site.text(*command, status=64)
+
+
+def deploy_shop(site):
+    db = {"image": "IMAGE", "command": "sleep 900", "network_mode": "none", "volumes": ["orders:/data"]}
+    db |= {"stop_signal": "SIGKILL", "restart": "always", "secrets": ["password"]}
+    db["deploy"] = {"update_config": {"monitor": "0s"}}
+    file = {"services": {"db": db}, "volumes": {"orders": {}}, "secrets": {"password": {"external": True}}}
+    site.up("shop", file, *ROLE)
+
+
+def set_password(site, value):
+    site.cli("secret", "set", "password", "-", *ROLE, stdin=value)
+
+
+def test_a_restore_names_a_newer_secret_and_the_command_that_brings_back_the_matching_one(site):
+    set_password(site, "first")
+    deploy_shop(site)
+    site.shell("shop-db", "cp /run/secrets/password /data/password")
+    backup = back_up(site, "shop_orders")
+    restore = "volume", "restore", "shop_orders", "--from", backup
+    assert "secret" not in site.text(*restore)
+
+    set_password(site, "second")
+    site.cli(*advice(site.text(*restore), "stack rollback"), "--yes")
+    site.shell("shop-db", "cmp /run/secrets/password /data/password")
+    assert "secret" not in site.text(*restore)
+
+
+def test_the_status_and_the_checks_name_the_images_that_only_a_registry_has(site):
+    [needed] = site.get("backups/status")["dependencies"]
+    assert (needed["kind"], needed["name"]) == ("image", site.image)
+    assert site.image in site.must("backup", "status")
+    assert site.image in site.text("doctor", status=ANY)
+
+
+def test_a_volume_keeps_its_backups_through_removals_and_their_undo(site):
+    site.shell("shop-db", "echo paid >/data/order")
+    backup = back_up(site, "shop_orders")
+    for _ in range(2):
+        site.cli("compose", "-p", "shop", "-f", site.stack_file("shop"), "down", "-v", "--yes", *ROLE)
+        site.cli("volume", "restore", "shop_orders")
+        deploy_shop(site)
+    [row] = (row for row in site.get("backups/status")["volumes"] if row["name"] == "shop_orders")
+    assert row["point"] == backup
+
+    [home] = (agent for agent in site.agents if agent.name == row["machine"])
+    home.kill()
+    site.cli("backup", "restore", "--missing", "--yes")
+    until("the service is back", lambda: site.copies("shop-db"))
+    assert site.shell("shop-db", "cat /data/order").stdout == "paid\n"
