@@ -386,5 +386,8 @@ def test_pulls_drop_unused_images_but_no_volume_and_a_real_lack_raises_an_alarm(
     said = run_small(site, "--image", f"{site.registry.address}/huge", "true", status=127)
     assert "nearly full" in said or "no space left" in said.lower()
     wait_until("the alarm", PATIENCE, lambda: "AGENT_DISK_SHORT" in site.alarms(), 0.2)
+    tool("mount", "-o", f"remount,size={4 * SMALL_MB}m", site.agents[2].dir)
+    wait_until("the alarm ends on a larger disk", PATIENCE, lambda: "AGENT_DISK_SHORT" not in site.alarms(), 0.2)
+    tool("mount", "-o", f"remount,size={SMALL_MB}m", site.agents[2].dir)
     assert (site.volume("kept", "a3") / "rows").read_bytes() == noise(15)
     assert site.inside("stays", "cat /build") == ["1"]

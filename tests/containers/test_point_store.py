@@ -125,19 +125,21 @@ def test_a_removed_volume_comes_back_without_space_for_a_copy(bed):
     purge(bed, "large")
 
 
-def test_the_trash_gives_way_only_to_its_own_role(bed):
+def test_the_trash_gives_way_only_to_its_own_role_and_only_on_request(bed):
     for name, role in ("gone", "blue"), ("own", "blue"), ("foreign", "red"):
         load(bed, name, 20, "--role", role)
     removed = trash(bed, "gone", "--role", "blue")
     snapshot(bed, "foreign", "--role", "red")
     with free_space(bed, 25):
-        restore = "volume", "restore", "foreign", "--role", "red"
+        restore = "volume", "restore", "foreign", "--role", "red", "--evict"
         until("the error names the trash", lambda: removed in bed.text(*restore, status=1))
         assert points(bed, "gone")
     purge(bed, "foreign", "--role", "red")
     snapshot(bed, "own", "--role", "blue")
     with free_space(bed, 25):
-        bed.cli("volume", "restore", "own", "--role", "blue")
+        assert "--evict" in bed.text("volume", "restore", "own", "--role", "blue", status=1)
+        assert points(bed, "gone")
+        bed.cli("volume", "restore", "own", "--role", "blue", "--evict")
     assert not points(bed, "gone")
     purge(bed, "own", "--role", "blue")
 

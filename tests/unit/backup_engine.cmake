@@ -1,2 +1,3 @@
 conclave_test(test_backup_formats SOURCES test_backup_formats.c LIBS conclave_backup)
 conclave_test(test_backup_retention SOURCES test_backup_retention.c LIBS conclave_backup)
+conclave_test(test_point_rank SOURCES test_point_rank.c LIBS conclave_agent_volumes)

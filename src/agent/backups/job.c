@@ -300,7 +300,7 @@ static bool space_request_open(struct backup_job *job, uint64_t bytes) {
     if (cache_fd < 0) return false;
     bool opened = disk_request_open(cache_fd, bytes, DISK_OPTIONAL, &job->space);
     (void)close(cache_fd);
-    if (opened) disk_request_set_role(&job->space, job->image.role);
+    if (opened) disk_request_set_requester(&job->space, (struct disk_requester){job->image.role, DISK_FOR_RESTORE});
     job->space_until_ms = clock_mono_ms() + SPACE_WAIT_MS;
     return opened;
 }

@@ -29,12 +29,13 @@
 #define REQUESTS   (UINT64_C(1) << 60)
 #define REJECTIONS (2 * REQUESTS)
 #define ROLES      (4 * REQUESTS) /* A request also locks the byte here + a hash of its ID and its role. */
+#define PURPOSES   (5 * REQUESTS) /* The same for its purpose. */
 #define SIZE_SHIFT 20
 #define KIB_MAX    ((REQUESTS >> SIZE_SHIFT) - 1)
 
 #define NOTICE_FILE ".notice"
 
-static const char *requester;
+static struct disk_requester own_requester;
 
 struct disk_room disk_room_of(int disk_fd) {
     struct statvfs disk;
@@ -128,25 +129,42 @@ void disk_request_set_rejected(int fd, uint64_t id, bool rejected) {
     (void)fcntl(fd, F_OFD_SETLK, &range);
 }
 
-/* ---- roles ---- */
+/* ---- requesters ---- */
 
 static struct flock role_range(short type, uint64_t id, const char *role) {
     return range_of(type, ROLES + (hash64_of(role, strlen(role)) ^ id) % REQUESTS, 1);
 }
 
-void disk_request_set_role(const struct disk_request *request, const char *role) {
-    if (!role) return;
-    struct flock range = role_range(F_RDLCK, request->id, role);
-    (void)fcntl(request->fd, F_OFD_SETLK, &range);
+static struct flock purpose_range(short type, uint64_t id, enum disk_purpose purpose) {
+    const uint64_t key[] = {id, purpose};
+    return range_of(type, PURPOSES + hash64_of(key, sizeof key) % REQUESTS, 1);
 }
 
-bool disk_request_has_role(int fd, uint64_t id, const char *role) {
-    struct flock range = role_range(F_WRLCK, id, role);
+static bool range_is_locked(int fd, struct flock range) {
     return fcntl(fd, F_OFD_GETLK, &range) == 0 && range.l_type != F_UNLCK;
 }
 
-void disk_requester_set(const char *role) {
-    requester = role;
+static void range_lock(int fd, struct flock range) {
+    (void)fcntl(fd, F_OFD_SETLK, &range);
+}
+
+void disk_request_set_requester(const struct disk_request *request, struct disk_requester requester) {
+    if (requester.role) range_lock(request->fd, role_range(F_RDLCK, request->id, requester.role));
+    range_lock(request->fd, purpose_range(F_RDLCK, request->id, requester.purpose));
+}
+
+bool disk_request_has_role(int fd, uint64_t id, const char *role) {
+    return range_is_locked(fd, role_range(F_WRLCK, id, role));
+}
+
+enum disk_purpose disk_request_purpose(int fd, uint64_t id) {
+    for (enum disk_purpose purpose = DISK_FOR_OTHER; purpose <= DISK_FOR_TASK; purpose++)
+        if (range_is_locked(fd, purpose_range(F_WRLCK, id, purpose))) return purpose;
+    return DISK_FOR_OTHER;
+}
+
+void disk_requester_set(struct disk_requester requester) {
+    own_requester = requester;
 }
 
 bool disk_notice_set(int cache_fd, const char *text) {
@@ -169,7 +187,7 @@ static struct disk_room room_await(int cache_fd, int disk_fd, uint64_t bytes, ui
     const struct disk_room before = now, cache_before = disk_room_of(cache_fd);
     bool separate = !disk_is_same(cache_fd, disk_fd);
     int wanted = now.bytes < bytes || now.inodes < inodes ? disk_signal_give(cache_fd, DISK_WANTED) : -1;
-    if (wanted >= 0) disk_request_set_role(&(struct disk_request){.fd = wanted}, requester);
+    if (wanted >= 0) disk_request_set_requester(&(struct disk_request){.fd = wanted}, own_requester);
     bool stale = disk_signal_stands(cache_fd, DISK_EXHAUSTED); /* It answers an earlier request. */
     uint64_t until_ms = clock_mono_ms() + PATIENCE_MS;
     for (bool last = wanted < 0; !last && (now.bytes < bytes || now.inodes < inodes); now = disk_room_of(disk_fd)) {
@@ -193,7 +211,7 @@ bool disk_space_await(int cache_fd, int disk_fd, uint64_t bytes, enum disk_need 
     if (!disk_is_same(cache_fd, disk_fd))
         return need == DISK_REQUIRED && room_await(cache_fd, disk_fd, bytes, 0).bytes >= bytes;
     if (!disk_request_open(cache_fd, bytes, need, &request)) return false;
-    disk_request_set_role(&request, requester);
+    disk_request_set_requester(&request, own_requester);
     uint64_t until_ms = clock_mono_ms() + PATIENCE_MS;
     while (now.bytes < bytes && !disk_request_is_rejected(&request) && clock_mono_ms() < until_ms) {
         (void)poll(NULL, 0, LOOK_MS);

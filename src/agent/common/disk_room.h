@@ -43,6 +43,19 @@ enum disk_need {
     DISK_OPTIONAL  /* a rejection is immediate and raises no alarm */
 };
 
+enum disk_purpose { /* decides which restore points a request may evict (agent/volumes/point_rank.h) */
+                    DISK_FOR_OTHER,
+                    DISK_FOR_SNAPSHOT, /* manual or scheduled */
+                    DISK_FOR_RESTORE,  /* also the snapshot before a deployment */
+                    DISK_FOR_NEW_DATA, /* a load, a move, a push, or a restore that the user has permitted to evict */
+                    DISK_FOR_TASK,     /* what a task writes, or needs in order to start */
+};
+
+struct disk_requester {
+    const char *role; /* may be NULL */
+    enum disk_purpose purpose;
+};
+
 struct disk_request {
     int fd; /* closing it withdraws the request */
     uint64_t id;
@@ -51,10 +64,9 @@ struct disk_request {
 /* Asks the agent to make `bytes` free in total. Returns false if the request cannot be sent. */
 bool disk_request_open(int cache_fd, uint64_t bytes, enum disk_need need, struct disk_request *ret);
 bool disk_request_is_rejected(const struct disk_request *request);
-/* A request may evict the protected restore points of its own role. `role` may be NULL. */
-void disk_request_set_role(const struct disk_request *request, const char *role);
-/* Sets the role for all later waits of this helper process. The text is borrowed. */
-void disk_requester_set(const char *role);
+void disk_request_set_requester(const struct disk_request *request, struct disk_requester requester);
+/* Sets the requester for all later waits of this helper process. The role is borrowed. */
+void disk_requester_set(struct disk_requester requester);
 /* Returns `ret`: "", or a clause for the end of an error message, about space that the agent may not free. */
 const char *disk_notice_get(int cache_fd, char ret[DISK_NOTICE_BYTES]);
 
@@ -63,8 +75,9 @@ size_t disk_requests_list(int fd, uint64_t *ret_ids, size_t max);
 uint64_t disk_request_bytes(uint64_t id);
 enum disk_need disk_request_need(uint64_t id);
 void disk_request_set_rejected(int fd, uint64_t id, bool rejected);
-/* ID 0 stands for DISK_WANTED. */
+/* For these two, ID 0 stands for DISK_WANTED. Several operations share that one, so the least purpose is returned. */
 bool disk_request_has_role(int fd, uint64_t id, const char *role);
+enum disk_purpose disk_request_purpose(int fd, uint64_t id);
 bool disk_notice_set(int cache_fd, const char *text);
 
 bool disk_is_same(int a_fd, int b_fd);

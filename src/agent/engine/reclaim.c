@@ -73,6 +73,7 @@ struct reclaim {
     struct disk_room unsized_room;
     uint64_t settled_ms, settled_room; /* since when a request waits without progress, or 0; what was free then */
     uint64_t alarm_ms, alarm_room;     /* when it was raised, or 0; what was free when the work had cleaned up */
+    uint64_t alarm_total;              /* the size of the file system when it was raised */
     char alarm[ROOM_TEXT_MAX];
 };
 
@@ -83,7 +84,7 @@ struct step { /* the situation at one moment */
     bool pressure;            /* the disk is about to be full, and an eviction is possible */
 };
 
-static const struct point_demand emergency = {.emergency = true}, no_role = {0};
+static const struct point_demand emergency = {.emergency = true}, no_role = {.purpose = DISK_FOR_TASK};
 
 static void on_step(uv_timer_t *timer);
 
@@ -211,7 +212,7 @@ static bool starts_are_of_role(const void *ctx, const char *role) {
 static bool starts_serve(struct reclaim *r, const struct step *s) {
     if (!r->starts_waiting_ms) return false;
     const struct promises sum = promises_sum(r, s->room.bytes + r->store->reclaimable_bytes);
-    const struct point_demand demand = {.is_of_role = starts_are_of_role, .ctx = r};
+    const struct point_demand demand = {.purpose = DISK_FOR_TASK, .is_of_role = starts_are_of_role, .ctx = r};
     const struct shortfall targets[] = {{.bytes = sum.starting + sum.running + s->room.floor, .points = &no_role},
                                         {.bytes = sum.starting + s->room.floor, .points = &demand},
                                         {.bytes = sum.starting, .points = &demand}};
@@ -275,9 +276,19 @@ static bool has_settled(struct reclaim *r, const struct step *s) {
     return s->now_ms - r->settled_ms >= SETTLE_MS;
 }
 
+static void alarm_raise(struct reclaim *r, const struct step *s) {
+    r->alarm_ms = s->now_ms;
+    r->alarm_total = s->room.total_bytes;
+}
+
 static bool request_is_of_role(const void *ctx, const char *role) {
     const struct disk_request *request = ctx;
     return disk_request_has_role(request->fd, request->id, role);
+}
+
+static struct point_demand demand_of(const struct disk_request *request) {
+    return (struct point_demand){
+        .purpose = disk_request_purpose(request->fd, request->id), .is_of_role = request_is_of_role, .ctx = request};
 }
 
 static bool requests_serve(struct reclaim *r, const struct step *s) {
@@ -286,14 +297,14 @@ static bool requests_serve(struct reclaim *r, const struct step *s) {
         uint64_t id = s->requests.ids[i];
         if (disk_request_bytes(id) <= available) continue;
         const struct disk_request request = {r->cache_fd, id};
-        const struct point_demand demand = {.is_of_role = request_is_of_role, .ctx = &request};
+        const struct point_demand demand = demand_of(&request);
         const struct shortfall lack = {
             .bytes = disk_request_bytes(id) - available, .only_caches = r->cache_separate, .points = &demand};
         if (reclaimable_delete(r->data, &lack)) return true;
         if (disk_request_need(id) == DISK_REQUIRED) {
             if (!has_settled(r, s)) continue;
             if (image_holds_yield(r, s)) return true;
-            r->alarm_ms = s->now_ms;
+            alarm_raise(r, s);
         }
         disk_request_set_rejected(r->cache_fd, id, true);
         r->rejected.ids[r->rejected.count++] = id;
@@ -304,7 +315,7 @@ static bool requests_serve(struct reclaim *r, const struct step *s) {
 /* If some space was freed, that may be enough. If it is not, the operation asks again. */
 static bool unsized_serve(struct reclaim *r, const struct step *s) {
     const struct disk_request request = {.fd = r->cache_fd};
-    const struct point_demand demand = {.is_of_role = request_is_of_role, .ctx = &request};
+    const struct point_demand demand = demand_of(&request);
     struct shortfall piece = {.partial = true, .points = r->cache_separate ? NULL : &demand};
     if (!r->unsized_waits) return false;
     if (s->room.few_inodes)
@@ -315,7 +326,7 @@ static bool unsized_serve(struct reclaim *r, const struct step *s) {
     if (!disk_room_is_more(s->room, r->unsized_room)) {
         if (!has_settled(r, s)) return false;
         if (image_holds_yield(r, s)) return true;
-        r->alarm_ms = s->now_ms;
+        alarm_raise(r, s);
     }
     r->exhausted_fd = disk_signal_give(r->cache_fd, DISK_EXHAUSTED);
     r->exhausted_ms = s->now_ms;
@@ -432,13 +443,14 @@ static void on_step(uv_timer_t *timer) {
     r->was_low = low;
 }
 
-/* What the failed work gives back is no cure, so the room counts from a while later. */
+/* What the failed work gives back is no cure, so the room counts from a while later. It cannot give back more
+ * than the size that the file system had. */
 static const char *alarm_judge(struct reclaim *r) {
     if (!r->alarm_ms) return NULL;
     const struct disk_room room = disk_room_of(r->store->work_fd);
     uint64_t age_ms = clock_mono_ms() - r->alarm_ms;
     if (age_ms < 2 * (uint64_t)SETTLE_MS) {
-        r->alarm_room = room.bytes;
+        r->alarm_room = MIN(room.bytes, r->alarm_total);
         (void)snprintf(r->alarm, sizeof r->alarm,
                        "a pull, download or volume ran out of disk space, and deleting unused images, files and "
                        "sandboxes cannot free enough; %" PRIu64 " MB are free",

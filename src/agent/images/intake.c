@@ -62,7 +62,7 @@ static void on_done(struct disk_job *job) {
     int cache_fd = waits ? openat(in->owner->shelf.work_fd, CACHE_DIRECTORY, O_PATH | O_CLOEXEC) : -1;
     in->heard_ms = clock_mono_ms();
     if (cache_fd >= 0 && disk_request_open(cache_fd, in->arrival.space_needed, DISK_OPTIONAL, &in->space))
-        disk_request_set_role(&in->space, in->arrival.contents->role);
+        disk_request_set_requester(&in->space, (struct disk_requester){in->arrival.contents->role, DISK_FOR_NEW_DATA});
     else
         finish(in);
     if (cache_fd >= 0) (void)close(cache_fd);

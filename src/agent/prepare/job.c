@@ -51,7 +51,7 @@ int job_open(struct job *ret, struct err *err) {
     if (!ret->order) return err_set(err, ERR_CORRUPT, "incompatible format version");
     for (size_t i = 0; i < ret->order->n_tool_env; i++)
         (void)putenv(ret->order->tool_env[i]);
-    disk_requester_set(ret->order->role);
+    disk_requester_set((struct disk_requester){ret->order->role, DISK_FOR_TASK});
     user_take(ret->order->user, &ret->user);
     rc = container_request_read(ret->order->container, &ret->request, err);
     const char *user = ret->order->command->user;

@@ -32,6 +32,7 @@ struct copier {
     int errors_fd, signal;
     int64_t status;
     char role_variable[sizeof COPIER_ROLE_VARIABLE + ID_BYTES_MAX + 1];
+    char purpose_variable[sizeof COPIER_PURPOSE_VARIABLE "=0"];
     bool exited, drained, finished;
     char buffer[]; /* of a packer */
 };
@@ -144,7 +145,7 @@ static int child_spawn(uv_loop_t *loop, struct copier *c, const char *mode, int 
                        int program_fd) {
     char program[32];
     char *argv[] = {(char[]){"conclave-copy"}, (char *)(uintptr_t)mode, NULL};
-    char *env[] = {c->role_variable, crash_point_variable(), NULL};
+    char *env[] = {c->role_variable, c->purpose_variable, crash_point_variable(), NULL};
     bool packs = c->events->data != NULL;
     uv_stdio_container_t stdio[] = {
         [STDERR_FILENO] = {.flags = UV_INHERIT_FD, .data.fd = c->errors_fd},
@@ -164,7 +165,7 @@ static int child_spawn(uv_loop_t *loop, struct copier *c, const char *mode, int 
     return CRASH_POINT(packs ? "volume send" : "volume receive", uv_spawn(loop, &c->process, &options));
 }
 
-int copier_start(uv_loop_t *loop, int work_fd, const char *role, const char *mode, int directory_fd,
+int copier_start(uv_loop_t *loop, int work_fd, struct disk_requester requester, const char *mode, int directory_fd,
                  const struct copier_events *events, void *ctx, struct copier **ret, struct err *err) {
     struct copier *c = malloc(sizeof *c + (events->data ? READ_BYTES : 0));
     int errors_fd = memfd_create("stderr", MFD_CLOEXEC), program_fd = c && errors_fd >= 0 ? copier_program_open() : -1;
@@ -175,7 +176,10 @@ int copier_start(uv_loop_t *loop, int work_fd, const char *role, const char *mod
         return err_sys(err, sys, "loading the volume copier");
     }
     *c = (struct copier){.events = events, .ctx = ctx, .errors_fd = errors_fd, .handles = 2};
-    (void)snprintf(c->role_variable, sizeof c->role_variable, COPIER_ROLE_VARIABLE "=%s", role ? role : "");
+    (void)snprintf(c->role_variable, sizeof c->role_variable, COPIER_ROLE_VARIABLE "=%s",
+                   requester.role ? requester.role : "");
+    (void)snprintf(c->purpose_variable, sizeof c->purpose_variable, COPIER_PURPOSE_VARIABLE "=%c",
+                   '0' + (int)requester.purpose);
     (void)uv_pipe_init(loop, &c->stream, 0);
     if (!events->data || events->written) (void)mkdirat(work_fd, CACHE_DIRECTORY, 0700);
     int cache_fd = openat(work_fd, CACHE_DIRECTORY, O_PATH | O_DIRECTORY | O_CLOEXEC);

@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "agent/common/disk_room.h"
 #include "agent/volumes/copier/protocol.h"
 #include "base/err.h"
 
@@ -22,10 +23,9 @@ struct copier_events { /* With both `data` and `written`, the stream is bidirect
     void (*ended)(void *ctx, enum copier_status status, const char *why);
 };
 
-/* `events` is borrowed. No event comes from inside a call. If the copier needs disk space, it may evict the protected
- * restore points of `role`, which may be NULL. */
-int copier_start(struct uv_loop_s *loop, int work_fd, const char *role, const char *mode, int directory_fd,
-                 const struct copier_events *events, void *ctx, struct copier **ret, struct err *err);
+/* `events` is borrowed. No event comes from inside a call. If the copier needs disk space, it asks as `requester`. */
+int copier_start(struct uv_loop_s *loop, int work_fd, struct disk_requester requester, const char *mode,
+                 int directory_fd, const struct copier_events *events, void *ctx, struct copier **ret, struct err *err);
 /* Kills it. No event follows. */
 void copier_stop(struct copier *c);
 /* Stops or resumes `data`. */

@@ -115,10 +115,11 @@ static int load_begin(struct volumes *v, struct volume *volume, const struct loa
     struct load *l = slot_pool_admits(&v->archives, tenancy_of_role(volume->role)) ? calloc(1, sizeof *l) : NULL;
     if (!l) return err_set(err, ERR_BUSY, "too many volume transfers are in progress: try again later");
     const char *mode = piece->privileges ? COPIER_UNPACK : COPIER_UNPACK_UNPRIVILEGED;
+    const struct disk_requester requester = {volume->role, DISK_FOR_NEW_DATA};
     int fd = volume_stage(&volume->place, err);
     rc = fd < 0 ? fd
-                : copier_start(v->options.loop, v->options.store->work_fd, volume->role, mode, fd, &events, l,
-                               &l->copier, err);
+                : copier_start(v->options.loop, v->options.store->work_fd, requester, mode, fd, &events, l, &l->copier,
+                               err);
     if (fd >= 0) (void)close(fd);
     if (rc) {
         free(l);

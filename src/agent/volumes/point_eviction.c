@@ -8,13 +8,16 @@
 #include "agent/common/disk_room.h"
 #include "agent/common/preparer.h"
 #include "agent/volumes/disk/directories.h"
+#include "agent/volumes/point_rank.h"
 #include "agent/volumes/points_private.h"
+#include "agent/volumes/snapshot_job.h"
 #include "base/clock.h"
 #include "base/log.h"
 
 #define PROTECTION_MS (UINT64_C(24) * 3600 * 1000)
 #define NAMED_MAX     2 /* in an error message, which has little room */
 #define INODES_FULL   64
+#define SPARE_SHARE   4 /* Spares take at most this part of the space that would be free without them. */
 
 /* A new snapshot is still in its snapshot order until the leader lists it as an upload. */
 static bool awaits_upload(const struct points *p, const Conclave__Points__Point *m) {
@@ -26,14 +29,42 @@ static bool awaits_upload(const struct points *p, const Conclave__Points__Point 
     return false;
 }
 
-static bool is_protected(const struct points *p, const struct stored_point *point) {
+static bool is_spare(const struct points *p, const Conclave__Points__Point *m) {
+    for (size_t i = 0; p->orders && i < p->orders->n_spares; i++)
+        if (p->orders->spares[i] == m->id) return true;
+    return false;
+}
+
+static bool has_successor(const struct points *p, const struct stored_point *point) {
+    for (const struct stored_point *later = point; (later = points_neighbor(p, later, true)) != NULL;)
+        if (later->metadata->cause == point->metadata->cause && !later->metadata->damaged) return true;
+    return false;
+}
+
+static bool is_being_captured(const struct volumes *v, const Conclave__Points__Point *m) {
+    for (const struct snapshot_job *job = v->snapshots; job; job = job->next)
+        for (size_t i = 0; job->state == SNAPSHOT_RUNNING && i < job->count; i++) {
+            const Conclave__PointLink__Target *target = job->items[i].order->volume;
+            if (!strcmp(target->name, m->volume) && !strcmp(target->role, m->role)) return true;
+        }
+    return false;
+}
+
+/* A point from the future is young, because a wrong clock must not expose it. */
+static struct point_facts facts_of(const struct volumes *v, const struct stored_point *point,
+                                   const struct point_demand *demand) {
     const Conclave__Points__Point *m = point->metadata;
-    if (m->wall_ms + PROTECTION_MS <= clock_wall_ms()) return false;
-    if (m->kind != CONCLAVE__POINTS__KIND__SNAPSHOT || awaits_upload(p, m)) return true;
-    if (m->cause != CONCLAVE__POINTS__CAUSE__DEPLOYMENT) return false;
-    while ((point = points_neighbor(p, point, true)) != NULL)
-        if (point->metadata->cause == CONCLAVE__POINTS__CAUSE__DEPLOYMENT) return false;
-    return true;
+    struct point_facts facts = {.is_young = m->wall_ms + PROTECTION_MS > clock_wall_ms(),
+                                .is_of_role = demand->is_of_role && demand->is_of_role(demand->ctx, m->role)};
+    if (m->kind != CONCLAVE__POINTS__KIND__SNAPSHOT) return facts;
+    facts.is_manual = m->cause == CONCLAVE__POINTS__CAUSE__MANUAL;
+    facts.is_scheduled = m->cause == CONCLAVE__POINTS__CAUSE__SCHEDULE;
+    facts.is_deployment = m->cause == CONCLAVE__POINTS__CAUSE__DEPLOYMENT;
+    facts.is_spare = is_spare(v->points, m);
+    facts.awaits_upload = awaits_upload(v->points, m);
+    facts.has_successor = !facts.is_spare && !facts.is_manual && has_successor(v->points, point);
+    facts.is_being_captured = is_being_captured(v, m);
+    return facts;
 }
 
 /* Until a leader has sent orders, the agent does not know which points a restore needs. */
@@ -43,9 +74,8 @@ static bool is_evictable(const struct volumes *v, const struct stored_point *poi
     if (points_is_in_use(v, &unmeasured)) return false;
     if (demand->emergency) return true;
     if (!v->points->orders && (!v->level || v->level >= POINTS_LEVEL)) return false;
-    if (!is_protected(v->points, point)) return true;
-    return !awaits_upload(v->points, point->metadata) && demand->is_of_role &&
-           demand->is_of_role(demand->ctx, point->metadata->role);
+    const struct point_facts facts = facts_of(v, point, demand);
+    return point_yields_to(&facts, demand->purpose);
 }
 
 /* Files that a remaining snapshot shares with an evicted one are not freed. */
@@ -73,18 +103,23 @@ static bool is_on_full_disk(const struct volumes *v, const struct stored_point *
     return room.bytes < room.floor || (room.total_inodes && room.inodes < INODES_FULL);
 }
 
-/* Unprotected points go first, whoever asks. */
+/* Within a rank, the role that needs the space gives it first, beginning with its oldest point. */
 static struct stored_point *victim_find(const struct volumes *v, const struct point_demand *demand, bool work_disk) {
     const struct points *p = v->points;
-    struct stored_point *oldest[2] = {NULL, NULL}; /* unprotected, protected */
+    struct stored_point *victim = NULL;
+    unsigned victim_order = 0;
     for (size_t i = 0; i < p->count; i++) {
         struct stored_point *point = p->table[i];
         if (point->on_work_disk != work_disk || !is_evictable(v, point, demand)) continue;
         if (!work_disk && !is_on_full_disk(v, point)) continue;
-        struct stored_point **slot = &oldest[is_protected(p, point)];
-        if (!*slot || point->metadata->wall_ms < (*slot)->metadata->wall_ms) *slot = point;
+        const struct point_facts facts = facts_of(v, point, demand);
+        const unsigned order = 2 * point_rank(&facts) + !facts.is_of_role;
+        if (victim && order > victim_order) continue;
+        if (victim && order == victim_order && point->metadata->wall_ms >= victim->metadata->wall_ms) continue;
+        victim = point;
+        victim_order = order;
     }
-    return oldest[0] ? oldest[0] : oldest[1];
+    return victim;
 }
 
 /* A deletion that is already under way may free enough, so it finishes first. */
@@ -118,13 +153,14 @@ struct point_evictor point_evictor_of(struct volumes *v) {
 }
 
 /* The text has only IDs, because the users of other roles read it. The largest points are named. */
-static void notice_write(const struct points *p, char ret[DISK_NOTICE_BYTES]) {
+static void notice_write(const struct volumes *v, char ret[DISK_NOTICE_BYTES]) {
+    const struct points *p = v->points;
     const Conclave__Points__Point *largest[NAMED_MAX] = {NULL};
     uint64_t bytes = 0;
     size_t count = 0;
     for (size_t i = 0; i < p->count; i++) {
         const Conclave__Points__Point *m = p->table[i]->metadata;
-        if (!is_protected(p, p->table[i])) continue;
+        if (is_spare(p, m)) continue;
         bytes += m->own_bytes;
         count++;
         for (size_t k = 0; m && k < NAMED_MAX; k++) {
@@ -143,10 +179,25 @@ static void notice_write(const struct points *p, char ret[DISK_NOTICE_BYTES]) {
                    bytes >> 20, largest[0]->id, second, count > NAMED_MAX ? ", ..." : "");
 }
 
+/* A program that preallocates its files cannot wait for an eviction, so spares leave most of the space free. The sizes
+ * are unknown while one is being measured, and the free space while files are being deleted. */
+static void spares_trim(struct volumes *v) {
+    const struct points *p = v->points;
+    uint64_t bytes = 0;
+    if (!p->orders || !p->orders->n_spares || p->measuring || background_is_deleting(v->background)) return;
+    for (size_t i = 0; i < p->orders->n_spares; i++) {
+        const struct stored_point *point = points_find(v, p->orders->spares[i]);
+        if (point && point->on_work_disk) bytes += point->metadata->own_bytes;
+    }
+    if (bytes > (bytes + disk_room_of(v->options.store->work_fd).bytes) / SPARE_SHARE)
+        (void)evict(v, &(struct point_demand){.purpose = DISK_FOR_OTHER});
+}
+
 void point_eviction_run(struct volumes *v) {
     char notice[DISK_NOTICE_BYTES] = "";
     (void)victim_evict(v, victim_find(v, &(struct point_demand){.emergency = true}, false));
-    notice_write(v->points, notice);
+    spares_trim(v);
+    notice_write(v, notice);
     uint64_t hash = hash64_of(notice, strlen(notice));
     if (hash == v->points->notice_hash) return;
     int cache_fd = openat(v->options.store->work_fd, CACHE_DIRECTORY, O_PATH | O_CLOEXEC);

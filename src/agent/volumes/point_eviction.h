@@ -1,19 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Deletes restore points to free disk space, oldest first. A point that is in use is never evicted.
- *
- * For 24 hours these points are protected: trashed volumes, data that a restore has set aside, and a volume's latest
- * deployment snapshot. They are evicted only for their own role, or to save running tasks from a full disk.
- * A snapshot that awaits its upload is protected from its own role too. */
+ * Deletes restore points to free disk space, in the order of point_rank.h. A point that is in use is never evicted. */
 #ifndef CONCLAVE_AGENT_VOLUMES_POINT_EVICTION_H
 #define CONCLAVE_AGENT_VOLUMES_POINT_EVICTION_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "agent/common/disk_room.h"
+
 struct volumes;
 
 struct point_demand {
-    bool emergency;                                        /* the disk is full, so no point is protected */
+    bool emergency; /* the disk is full, so no point is protected */
+    enum disk_purpose purpose;
     bool (*is_of_role)(const void *ctx, const char *role); /* NULL: the demand belongs to no role */
     const void *ctx;
 };

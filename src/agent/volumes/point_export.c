@@ -37,7 +37,8 @@ int point_export_open(struct point_export *e, const char *role, uint64_t id, str
                        id, o->hostname);
 
     int work_fd = o->store->work_fd;
-    int rc = copier_start(o->loop, work_fd, NULL, COPIER_POINT_RESTORE, work_fd, &events, e, &e->verifier, err);
+    int rc = copier_start(o->loop, work_fd, (struct disk_requester){0}, COPIER_POINT_RESTORE, work_fd, &events, e,
+                          &e->verifier, err);
     if (rc) return rc;
     struct restore_request request = {.action = RESTORE_VERIFY};
     memcpy(request.source, point->path, sizeof request.source);

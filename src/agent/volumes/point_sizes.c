@@ -58,7 +58,8 @@ static void measurement_start(struct volumes *v, struct stored_point *point) {
     (void)snprintf(mode, sizeof mode, COPIER_POINT_MEASURE POINT_NAME_FORMAT, previous ? previous->metadata->id : 0);
     int fd = points_entry_open(v, point, NULL);
     if (fd < 0) return;
-    int rc = copier_start(v->options.loop, v->options.store->work_fd, NULL, mode, fd, &events, v, &p->measurer, NULL);
+    int rc = copier_start(v->options.loop, v->options.store->work_fd, (struct disk_requester){0}, mode, fd, &events, v,
+                          &p->measurer, NULL);
     (void)close(fd);
     if (rc) return;
     buf_init(&p->sizes, sizeof(struct point_sizes));

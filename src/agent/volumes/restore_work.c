@@ -168,8 +168,9 @@ int restore_copier_start(struct restore *r, enum restore_action action, struct e
         dir_close(fd);
         scratch_path(r, request.target);
     }
-    int rc = copier_start(v->options.loop, work_fd, r->volume->role, COPIER_POINT_RESTORE, work_fd, &events, r,
-                          &r->copier, err);
+    const struct disk_requester requester = {r->volume->role, r->order->evicts ? DISK_FOR_NEW_DATA : DISK_FOR_RESTORE};
+    int rc =
+        copier_start(v->options.loop, work_fd, requester, COPIER_POINT_RESTORE, work_fd, &events, r, &r->copier, err);
     if (rc) return rc;
     r->action = action;
     copier_write(r->copier, (const uint8_t *)&request, sizeof request);

@@ -128,8 +128,9 @@ static struct sender *sender_new(struct volumes *v, struct http_exchange *x, con
     uint64_t tenant = tenancy_of_role(role);
     bool has_room = token ? v->transfers < TRANSFERS_MAX : slot_pool_admits(&v->archives, tenant);
     struct sender *s = has_room ? calloc(1, sizeof *s) : NULL;
-    int rc =
-        s ? copier_start(v->options.loop, v->options.store->work_fd, role, mode, fd, &events, s, &s->copier, &err) : 0;
+    int rc = s ? copier_start(v->options.loop, v->options.store->work_fd, (struct disk_requester){0}, mode, fd, &events,
+                              s, &s->copier, &err)
+               : 0;
     (void)close(fd);
     if (!s) {
         http_reply_format(x, 503, "%s has too many volume transfers in progress: try again later", v->options.hostname);

@@ -282,11 +282,14 @@ static int job_start(struct snapshot_job *job) {
     const struct volumes_options *o = &job->owner->options;
     bool deploys = job->order->cause == CONCLAVE__POINTS__CAUSE__DEPLOYMENT;
     const struct capture_request request = {pause_limit_ms(job), deploys ? DEPLOYMENT_BYTES : UINT64_MAX, job->count};
+    const struct disk_requester requester = {job->count ? job->items[0].order->volume->role : NULL,
+                                             deploys ? DISK_FOR_RESTORE : DISK_FOR_SNAPSHOT};
     int work_fd = o->store->work_fd, rc = published_delete(job, &job->error);
     for (size_t i = 0; rc == 0 && i < job->count; i++)
         rc = item_prepare(job, &job->items[i]);
     if (rc == 0)
-        rc = copier_start(o->loop, work_fd, NULL, COPIER_CAPTURE, work_fd, &events, job, &job->copier, &job->error);
+        rc =
+            copier_start(o->loop, work_fd, requester, COPIER_CAPTURE, work_fd, &events, job, &job->copier, &job->error);
     if (rc) return rc;
     job->state = SNAPSHOT_RUNNING;
     copier_write(job->copier, (const uint8_t *)&request, sizeof request);

@@ -101,7 +101,7 @@ static int file_open(int dir_fd, const char *name, int flags, struct err *err) {
 }
 
 static bool space_await(const struct worker *w, int fd, uint64_t bytes, char ret_notice[DISK_NOTICE_BYTES]) {
-    disk_requester_set(w->job.metadata.order.view.role);
+    disk_requester_set((struct disk_requester){w->job.metadata.order.view.role, DISK_FOR_TASK});
     int cache_fd = openat(w->work_fd, CACHE_DIRECTORY, O_PATH | O_CLOEXEC);
     bool available = disk_space_await(cache_fd, fd, bytes + SPARED_BYTES, DISK_OPTIONAL);
     (void)disk_notice_get(cache_fd, ret_notice);

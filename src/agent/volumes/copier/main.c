@@ -82,13 +82,20 @@ static enum copier_status status_of(const char *mode, int rc, const struct err *
     return rc == ERR_CLOSED || rc == ERR_CORRUPT ? COPIER_CUT : COPIER_FAILED;
 }
 
+static void requester_take(void) {
+    const char *digit = getenv(COPIER_PURPOSE_VARIABLE);
+    const bool is_valid = digit && *digit >= '0' && *digit <= '0' + DISK_FOR_TASK;
+    const enum disk_purpose purpose = is_valid ? (enum disk_purpose)(*digit - '0') : DISK_FOR_OTHER;
+    disk_requester_set((struct disk_requester){getenv(COPIER_ROLE_VARIABLE), purpose});
+}
+
 int main(int argc, char **argv) {
     struct err err = {0};
     const char *mode = argc == 2 ? argv[1] : "";
     int rc;
     (void)prctl(PR_SET_NAME, "conclave-copy");
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-    disk_requester_set(getenv(COPIER_ROLE_VARIABLE));
+    requester_take();
     (void)signal(SIGPIPE, SIG_IGN);
     (void)setsockopt(STDOUT_FILENO, SOL_SOCKET, SO_SNDBUF, &(int){SOCKET_BYTES}, sizeof(int));
 #ifndef CONCLAVE_SANITIZED

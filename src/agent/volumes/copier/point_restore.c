@@ -33,7 +33,8 @@ static int target_reserve(const struct restore_request *request, uint64_t bytes,
     char notice[DISK_NOTICE_BYTES];
     int fd = dir_open(COPIER_FD_DIRECTORY, request->target);
     if (fd < 0) return err_sys(err, errno, "opening %s", request->target);
-    uint64_t needed = bytes + disk_room_of(fd).floor;
+    /* Below the reserve, the agent would evict other restore points for the sake of running tasks. */
+    uint64_t needed = bytes + disk_room_of(fd).reserve;
     if (disk_space_await(COPIER_FD_CACHE, fd, needed, DISK_OPTIONAL)) return 0;
     return err_with_cause(err, ERR_CAUSE_DISK_FULL,
                           err_set(err, ERR_LIMIT,

@@ -28,7 +28,8 @@
 #define COPIER_CP_FOLLOW    "follow" /* option of the sender: follow SOURCE if it is a symbolic link */
 #define COPIER_CP_CHOWN     "chown"  /* option of the receiver: the container's user owns the files */
 
-#define COPIER_ROLE_VARIABLE "CONCLAVE_ROLE" /* for whom it requests disk space */
+#define COPIER_ROLE_VARIABLE    "CONCLAVE_ROLE"    /* for whom it requests disk space */
+#define COPIER_PURPOSE_VARIABLE "CONCLAVE_PURPOSE" /* and why: the digit of an enum disk_purpose */
 
 enum copier_status {
     COPIER_DONE,

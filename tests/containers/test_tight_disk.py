@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Backups and restores of volumes that take a large part of their disk. The tests share a cluster."""
+
+import os
+import re
+import shutil
+
+import pytest
+from backup_site import MB, BackupSite
+from images import tool
+from marks import needs_root
+from testbed import isolate, until
+
+pytestmark = needs_root
+DISK_MB = 100  # The agent keeps a tenth free.
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    made = BackupSite(isolate("test_tight_disk"))
+    made.agents[0].dir.mkdir(parents=True, exist_ok=True)
+    tool("mount", "-t", "tmpfs", "-o", f"size={DISK_MB}m,mode=755", "small", made.agents[0].dir)
+    with made:
+        yield made
+
+
+@pytest.fixture
+def site(cluster, request):
+    """Each test has the disk to itself, and a volume that is named after its parameter."""
+    cluster.create_volume(request.param)
+    yield cluster
+    cluster.down(request.param, "--role", "shop")
+    cluster.cli("volume", "rm", "--purge", request.param, "--role", "shop")
+    cluster.await_cleanup()
+
+
+def write(site, volume, megabytes, word):
+    """Changes every block in place, as a database does."""
+    (site.directory(volume) / "word").write_text(word)
+    path = site.directory(volume) / "large"
+    path.touch()
+    with path.open("r+b") as file:
+        file.write(word[0].encode() * megabytes * MB)
+
+
+def back_up(site, volume, megabytes, word):
+    write(site, volume, megabytes, word)
+    site.cli("backup", "run")
+    return site.points(volume)[0]
+
+
+def free_mb(site):
+    return shutil.disk_usage(site.agents[0].dir).free // MB
+
+
+@pytest.mark.parametrize("site", ["third"], indirect=True)
+def test_a_volume_of_a_third_of_its_disk_is_backed_up_every_time_and_a_second_restore_keeps_the_undo(site):
+    monday = back_up(site, "third", 33, "monday")
+    site.cli("backup", "pin", "third")
+    tuesday = back_up(site, "third", 33, "tuesday")
+    write(site, "third", 33, "wednesday")
+
+    restore = "volume", "restore", "third", "--from"
+    undo = re.search(r"to undo this, run: conclave (.*)", site.text(*restore, monday))[1].split()
+    assert "--evict" in site.text(*restore, tuesday, status=1)
+    assert site.word("third") == "monday"
+    site.cli(*undo)
+    assert site.word("third") == "wednesday"
+    site.cli(*restore, tuesday, "--evict")
+    assert site.word("third") == "tuesday"
+
+
+@pytest.mark.parametrize("site", ["small"], indirect=True)
+def test_spare_snapshots_leave_the_space_to_the_application(site):
+    for word in "abcd":
+        back_up(site, "small", 15, word)
+    until("the spares are deleted", lambda: len(site.points("small", "snapshot")) == 1)
+    until("their space is free", lambda: free_mb(site) > 60)
+    with (site.directory("small") / "more").open("wb") as file:
+        os.posix_fallocate(file.fileno(), 0, 50 * MB)
+
+
+@pytest.mark.parametrize("site", ["limited"], indirect=True)
+def test_spare_snapshots_do_not_count_toward_a_disk_limit(site):
+    site.cli("role", "set", "shop", "--limit", "disk:5")
+    for word in "abcd":
+        back_up(site, "limited", 2, word)
+    site.cli("role", "set", "shop", "--limit", "disk:1000")
+
+
+@pytest.mark.parametrize("site", ["busy"], indirect=True)
+def test_the_restores_of_one_role_leave_the_snapshot_of_another(site):
+    site.create_volume("theirs", role="blog")
+    write(site, "theirs", 12, "theirs")
+    write(site, "busy", 12, "ours")
+    for volume in "theirs", "busy":
+        site.cli("volume", "snapshot", volume)
+    theirs, ours = (site.points(volume, "snapshot")[0] for volume in ("theirs", "busy"))
+
+    restore = "volume", "restore", "busy", "--from", ours
+    assert [site.cli(*restore, status=None).returncode for _ in range(5)][-1] == 1
+    for _ in range(2):
+        site.cli(*restore, "--evict")
+    assert theirs in site.points("theirs", "snapshot") and ours in site.points("busy", "snapshot")
