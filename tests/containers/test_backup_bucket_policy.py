@@ -35,7 +35,8 @@ def deny_deletions(target, **scope):
 
 
 def prune_error(bed):
-    bed.cli("backup", "setup", "--prune", "--keep-last=1", "--keep-daily=0", "--keep-weekly=0", "--keep-monthly=0", "-y")
+    only_latest = "--keep-last=1", "--keep-daily=0", "--keep-weekly=0", "--keep-monthly=0"
+    bed.cli("backup", "setup", "--prune", *only_latest, "--yes")
     bed.cli("backup", "run")
     return "".join(problem["next"] for problem in bed.get("backups/status")["target"]["problems"])
 

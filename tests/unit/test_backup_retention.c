@@ -101,7 +101,7 @@ static void a_backup_with_a_wrong_date_expires_too(void **state) {
 #define HOURS      (3 * 365 * 24)
 #define STORED_MAX 1000
 #define EXTRAS_MAX 32
-#define SEEDS 40
+#define SEEDS      40
 
 enum rule { DAILY, WEEKLY, MONTHLY, RULES };
 
@@ -117,7 +117,7 @@ static uint64_t period_of(enum rule rule, uint64_t wall_ms) {
     const time_t seconds = (time_t)(wall_ms / 1000);
     struct tm date;
     assert_non_null(gmtime_r(&seconds, &date));
-    if (rule == MONTHLY) return (uint64_t)(date.tm_year * 12 + date.tm_mon);
+    if (rule == MONTHLY) return (uint64_t)date.tm_year * 12 + (uint64_t)date.tm_mon;
     return wall_ms / DAY_MS - (rule == WEEKLY ? (uint64_t)(date.tm_wday + 6) % 7 : 0);
 }
 
@@ -149,7 +149,8 @@ static void target_prune(struct target *t, const Retention *policy) {
     t->count = backup_retention_select(policy, t->stored, t->count);
     for (enum rule rule = DAILY; rule < RULES; rule++)
         assert_true(distinct_periods(t, rule) >= MIN(before[rule], promised[rule]));
-    assert_true(t->count <= policy->last + promised[DAILY] + promised[WEEKLY] + promised[MONTHLY] + RULES * EXTRAS_MAX + 1);
+    assert_true(t->count <=
+                policy->last + promised[DAILY] + promised[WEEKLY] + promised[MONTHLY] + RULES * EXTRAS_MAX + 1);
 }
 
 static bool is_stored(const struct target *t, size_t hour) {

@@ -155,7 +155,7 @@ static void staging_fields_set(struct state *state) {
 static void job_fields_set(struct state *state) {
     struct volume_job *job = record_put(state, RECORD_VOLUME_JOB, ++state->volume_job_last);
     struct revision *revision = record_put(state, RECORD_REVISION, ++state->revision_last);
-    job->stale = revision->data_restored = true;
+    job->stale = job->evicts = revision->data_restored = true;
     job->copied_bytes = 1;
     ((struct deployment_record *)record_put(state, RECORD_DEPLOYMENT, ++state->deployment_last))->job = 1;
     bytes_set(&job->skipped_machines, (const uint8_t[16]){1}, 16);
@@ -181,7 +181,9 @@ static void backup_fields_set(struct state *state) {
     struct protection *protection = record_put(state, RECORD_PROTECTION, ++state->protection_last);
     struct version *version = record_put(state, RECORD_VERSION, ++state->version_last);
     protection->lease_ms = target->shared_until_ms = target->last_old_agent = target->incarnation = 1;
-    volume->recovered = version->repeats = true;
+    volume->recovered = version->repeats = point->pinned = true;
+    point->held_until_ms = point->volume_backup = item->inherits = volume->inherited_backup = volume->inherited_at = 1;
+    text_set(&point->label, "year-end");
 }
 
 static void stocks_meet(unsigned met[][FIELDS_MAX], struct draw *draw) {

@@ -55,10 +55,10 @@ static int target_list(struct service_client *c, const char *url, const struct t
     struct opened_target target;
     int rc = target_input_open(input, url, &arena, &target, &c->err);
     request.operation = CONCLAVE__BACKUP__OPERATION__LIST;
-    request.repository = target.repository;
+    request.repository = &target.repository;
     if (rc == 0) rc = backup_execute(&request, NULL, &arena, &result, &c->err);
     if (rc == 0) rc = entries_print(c, &result, &arena);
-    explicit_bzero(target.key, sizeof target.key);
+    explicit_bzero(&target, sizeof target);
     arena_done(&arena);
     return rc;
 }

@@ -42,8 +42,10 @@ int backup_pin_main(int argc, char **argv) {
     static struct service_client c;
     struct volume_query q = {0};
     const char *name = NULL;
-    const struct flag table[] = {
-        OPTION_FLAGS(c.o), VOLUME_FLAGS(q), {"name", FLAG_STRING, &name, 0, 255, false, "NAME", "name the backup"}, {0}};
+    const struct flag table[] = {OPTION_FLAGS(c.o),
+                                 VOLUME_FLAGS(q),
+                                 {"name", FLAG_STRING, &name, 0, 255, false, "NAME", "name the backup"},
+                                 {0}};
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     q.name = argv[rest];

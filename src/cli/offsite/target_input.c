@@ -7,9 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "scheduler/node/backup_secrets.h"
-#include "scheduler/state/backups/backups.h"
-
 #define LINE_BYTES 16384
 #define LINES_MAX  1000
 #define KEY_LABEL  "Recovery key:"
@@ -82,12 +79,13 @@ int recovery_key_read(const struct target_input *input, char ret[BACKUP_KEY_BYTE
 
 int target_input_open(const struct target_input *input, const char *url, struct arena *arena, struct opened_target *ret,
                       struct err *err) {
-    *ret = (struct opened_target){.secrets = CONCLAVE__LOG__BACKUP_SECRETS__INIT};
-    ret->secrets.key = ret->key;
+    conclave__backup__repository__init(&ret->repository);
     int rc = backup_url_parse(url, &ret->url, err);
-    if (rc == 0) rc = backup_credentials_collect(url, &input->files, arena, &ret->secrets.credentials, err);
+    if (rc == 0) rc = backup_credentials_collect(url, &input->files, arena, &ret->repository.credentials, err);
     if (rc == 0) rc = recovery_key_read(input, ret->key, err);
     if (rc) return rc;
-    ret->repository = backup_repository_make(ret->url.text, &ret->secrets, CLUSTER_REPOSITORY, arena);
-    return ret->repository ? 0 : err_set(err, ERR_NOMEM, "out of memory");
+    backup_password(ret->key, NULL, ret->password);
+    ret->repository.url = ret->url.text;
+    ret->repository.password = ret->password;
+    return 0;
 }

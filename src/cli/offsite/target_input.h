@@ -6,7 +6,6 @@
 #include "backup/key.h"
 #include "backup/target.h"
 #include "base/flags.h"
-#include "conclave/log.pb-c.h"
 
 #define RECOVERY_KEY_VARIABLE "CONCLAVE_RECOVERY_KEY"
 
@@ -31,8 +30,8 @@ int recovery_key_read(const struct target_input *input, char ret[BACKUP_KEY_BYTE
 struct opened_target { /* must not be moved */
     struct backup_url url;
     char key[BACKUP_KEY_BYTES];
-    Conclave__Log__BackupSecrets secrets;
-    Conclave__Backup__Repository *repository; /* the cluster repository, in the arena */
+    char password[BACKUP_PASSWORD_BYTES];
+    Conclave__Backup__Repository repository; /* the cluster repository; its credentials are in the arena */
 };
 
 /* Reads everything that this process needs to open a target without a cluster. */

@@ -96,7 +96,7 @@ static int backup_download(const struct host_restore *r, struct download *d, str
     uint64_t wall_ms;
     int rc = target_input_open(&r->input, r->url, &d->arena, &d->target, err);
     if (rc) return rc;
-    request.repository = d->target.repository;
+    request.repository = &d->target.repository;
     if (r->from && !is_backup_id(r->from) && when_parse(r->from, clock_wall_ms(), &wall_ms))
         rc = backup_select(d, wall_ms, &request, err);
     else
@@ -147,8 +147,11 @@ static int target_update(struct download *d, struct err *err) {
     const struct backup_target *target = state_backup_target(d->state);
     const struct key *key = target ? keys_find(&d->keys, target->key_id) : NULL;
     if (!key) return err_set(err, ERR_CORRUPT, "the backup has no backup settings: select an earlier one with --from");
+    Conclave__Log__BackupSecrets secrets = CONCLAVE__LOG__BACKUP_SECRETS__INIT;
+    secrets.key = d->target.key;
+    secrets.credentials = d->target.repository.credentials;
     location.url = d->target.url.text;
-    int rc = backup_secrets_seal(key, &d->target.secrets, &d->arena, &location, err);
+    int rc = backup_secrets_seal(key, &secrets, &d->arena, &location, err);
     if (rc == 0) state_relocate_backup_target(d->state, &location);
     if (rc == 0) state_list_cluster_backups(d->state, d->result.entries, d->result.n_entries);
     return rc;

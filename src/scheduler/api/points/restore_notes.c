@@ -53,7 +53,7 @@ static const struct revision *revision_with_secret(const struct state *state, co
     const struct secret *then = current;
     while (then && then->created_wall_ms > writer->item->wall_ms)
         then = secret_older(then);
-    for (uint32_t i = then && writer->stack ? writer->stack->revision_count : 0; i-- > 0;) {
+    for (uint32_t i = then ? writer->stack->revision_count : 0; i-- > 0;) {
         const struct revision *revision = writer->stack->revisions[i];
         const struct version *version = revision_find(state, revision, writer->service->name).version;
         if (version && revision->status != REVISION_FAILED && secret_version_of(version, then->name) == then->version)
@@ -67,10 +67,11 @@ static void secrets_compare(struct notes *notes, const struct writer *writer) {
     const char *role = service_role(notes->state, writer->service);
     char text[NOTE_BYTES], command[COMMAND_BYTES];
     for (size_t i = 0; i < spec->n_secrets; i++) {
-        const struct secret *secret = state_secret(notes->state, role, spec->secrets[i]->name, spec->secrets[i]->version);
+        const struct secret *secret =
+            state_secret(notes->state, role, spec->secrets[i]->name, spec->secrets[i]->version);
         if (!secret || strcmp(secret->kind, SECRET_KIND_SECRET) != 0) continue;
         if (secret->version == 1 || secret->created_wall_ms <= writer->item->wall_ms) continue;
-        const struct revision *revision = revision_with_secret(notes->state, writer, secret);
+        const struct revision *revision = writer->stack ? revision_with_secret(notes->state, writer, secret) : NULL;
         if (revision)
             (void)rollback_command(writer->stack, revision, command);
         else

@@ -77,15 +77,15 @@ int backup_pin_check(const struct state *state, const struct point *point, const
                        "Invalid name: use up to %d letters, digits and ._- that are not all hexadecimal digits",
                        PIN_NAME_MAX);
     if (!point_is_backup(point))
-        return err_set(err, ERR_EXISTS, "Restore point " POINT_ID_FORMAT " is not a backup: see conclave volume history",
-                       point->id);
+        return err_set(err, ERR_EXISTS,
+                       "Restore point " POINT_ID_FORMAT " is not a backup: see conclave volume history", point->id);
     if (point->damaged)
         return err_set(err, ERR_EXISTS, "Backup " POINT_ID_FORMAT " is damaged: pin another one", point->id);
     for (const struct point *p = NULL; (p = point_of_name_after(state, point->role, point->name, p));) {
         count += p->pinned;
         if (p != point && *name && !strcmp(p->label, name))
-            return err_set(err, ERR_EXISTS, "Backup " POINT_ID_FORMAT " has that name: unpin it, or choose another name",
-                           p->id);
+            return err_set(err, ERR_EXISTS,
+                           "Backup " POINT_ID_FORMAT " has that name: unpin it, or choose another name", p->id);
     }
     if (point->pinned) return 0;
     if (count >= VOLUME_PINS_MAX)
