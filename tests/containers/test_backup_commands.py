@@ -140,7 +140,8 @@ def test_a_failure_is_reported_until_a_backup_succeeds(bed, target):
 
 
 def test_doctor_and_metrics_report_the_age_and_the_gaps(bed):
-    state, volumes, test = findings(bed)
+    state, volumes, test, image = findings(bed)
+    assert image[0] == "note" and bed.image in image[1]
     assert (state[0], volumes[0], test) == ("ok", "note", ("note", "no restore has been tested"))
     assert volumes[1].endswith("2 unprotected")
     assert re.findall(r'^conclave_volume_backup_age_seconds{volume="(\w+)"', metrics(bed), re.M) == ["shop_orders"]

@@ -128,14 +128,34 @@ def test_the_status_and_the_checks_name_the_images_that_only_a_registry_has(site
     assert site.image in site.text("doctor", status=ANY)
 
 
+def backup_of(site, volume):
+    [row] = (row for row in site.get("backups/status")["volumes"] if row["name"] == volume)
+    return row
+
+
+def remove_shop(site):
+    site.cli("compose", "-p", "shop", "-f", site.stack_file("shop"), "down", "-v", "--yes", *ROLE)
+
+
+def test_the_backup_of_a_volume_follows_the_data_that_it_has(site):
+    earlier = back_up(site, "shop_orders")
+    site.cli("backup", "pin", "shop_orders")
+    remove_shop(site)
+    deploy_shop(site)
+    own = back_up(site, "shop_orders")
+    for source, expected in (site.points("shop_orders", "trash")[0], earlier), (own, own):
+        site.cli("volume", "restore", "shop_orders", "--from", source)
+        assert backup_of(site, "shop_orders")["point"] == expected
+
+
 def test_a_volume_keeps_its_backups_through_removals_and_their_undo(site):
     site.shell("shop-db", "echo paid >/data/order")
     backup = back_up(site, "shop_orders")
     for _ in range(2):
-        site.cli("compose", "-p", "shop", "-f", site.stack_file("shop"), "down", "-v", "--yes", *ROLE)
+        remove_shop(site)
         site.cli("volume", "restore", "shop_orders")
         deploy_shop(site)
-    [row] = (row for row in site.get("backups/status")["volumes"] if row["name"] == "shop_orders")
+    row = backup_of(site, "shop_orders")
     assert row["point"] == backup
 
     [home] = (agent for agent in site.agents if agent.name == row["machine"])

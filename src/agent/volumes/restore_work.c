@@ -149,6 +149,11 @@ static void on_written(void *ctx) {
     (void)ctx;
 }
 
+static enum disk_purpose purpose_of(const struct restore *r) {
+    if (r->order->evicts) return DISK_FOR_NEW_DATA;
+    return r->order->is_test ? DISK_FOR_OTHER : DISK_FOR_RESTORE;
+}
+
 int restore_copier_start(struct restore *r, enum restore_action action, struct err *err) {
     static const struct copier_events events = {.written = on_written, .ended = on_copier_ended};
     const struct volumes *v = r->volume->owner;
@@ -168,7 +173,7 @@ int restore_copier_start(struct restore *r, enum restore_action action, struct e
         dir_close(fd);
         scratch_path(r, request.target);
     }
-    const struct disk_requester requester = {r->volume->role, r->order->evicts ? DISK_FOR_NEW_DATA : DISK_FOR_RESTORE};
+    const struct disk_requester requester = {r->volume->role, purpose_of(r)};
     int rc =
         copier_start(v->options.loop, work_fd, requester, COPIER_POINT_RESTORE, work_fd, &events, r, &r->copier, err);
     if (rc) return rc;

@@ -11,6 +11,7 @@
 #include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/timeline.h"
+#include "services/spec/backup_test.h"
 
 #define TOKEN_BYTES 16
 
@@ -219,6 +220,7 @@ static void restore_add(const struct ordering *o, const struct volume_job *job, 
     order->origin = origin_make(o, v, job);
     order->has_creates = order->creates = item->creates || (!volume_replicated(v) && v->found == FOUND(MISSING));
     order->has_evicts = order->evicts = job->evicts;
+    order->has_is_test = order->is_test = !strncmp(item->name, BACKUP_TEST_PREFIX, strlen(BACKUP_TEST_PREFIX));
     order->has_standby = order->standby = !is_home;
     if (source && source != o->agent) {
         order->source = source->http;
@@ -229,7 +231,7 @@ static void restore_add(const struct ordering *o, const struct volume_job *job, 
     APPEND(o, o->orders, restores, order);
 }
 
-/* After a failed upload the snapshot is evictable again, so that an unreachable target cannot block deployments. */
+/* After a failed upload the snapshot is evictable again, so that an unreachable target cannot block tasks. */
 static void uploads_add(const struct ordering *o) {
     if (backups_suspension(o->state)) return;
     for (const struct volume *v = NULL; (v = neighbour_after(state_volumes_of(o->state, o->agent), v));)

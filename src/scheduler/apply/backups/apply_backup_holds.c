@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "scheduler/apply/apply.h"
 #include "scheduler/state/points/point_change.h"
 
 void shrunk_backup_hold(struct state *state, const struct volume *volume, const struct point *previous,
@@ -14,6 +13,13 @@ void shrunk_backup_hold(struct state *state, const struct volume *volume, const 
     point_change(state, previous)->held_until_ms = time_add(state->cluster_ms, hold_ms);
     const struct point *excess = volume_excess_hold(state, volume);
     if (excess) point_change(state, excess)->held_until_ms = 0;
+}
+
+void spares_withdraw(struct apply *a, const struct point *backup) {
+    for (const struct point *p = NULL; (p = point_of_name_after(a->state, backup->role, backup->name, p));) {
+        const struct agent *agent = p->wall_ms == backup->wall_ms ? point_agent(a->state, p) : NULL;
+        if (agent) effect_agent(a, EFFECT_VOLUMES_CHANGED, agent);
+    }
 }
 
 enum outcome_code apply_backup_pin(struct apply *a, const Conclave__Log__BackupPin *c) {

@@ -3,9 +3,9 @@
  * apply keeps whatever the next manifest may name (invariant manifests_are_restorable). */
 #include <string.h>
 
+#include "scheduler/apply/backups/apply_backup_holds.h"
 #include "scheduler/apply/points/apply_points.h"
 #include "scheduler/state/backups/backup_change.h"
-#include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/backups/backup_status.h"
 #include "wire/replica.h"
 
@@ -30,10 +30,11 @@ static bool image_is_needed(const struct state *state, const struct image_backup
     return false;
 }
 
-static bool point_expire(struct state *state, uint64_t id) {
-    const struct point *point = state_point(state, id);
-    if (!point || !point_is_backup(point) || point_is_needed(state, point)) return false;
-    volume_backup_expire(state, point);
+static bool point_expire(struct apply *a, uint64_t id) {
+    const struct point *point = state_point(a->state, id);
+    if (!point || !point_is_backup(point) || point_is_needed(a->state, point)) return false;
+    spares_withdraw(a, point);
+    volume_backup_expire(a->state, point);
     return true;
 }
 
@@ -78,7 +79,7 @@ enum outcome_code apply_backup_inventory(struct apply *a, const Inventory *c) {
     if (!r || !c->lease || r->lease != c->lease || r->revoked || r->work != BACKUP_WORK(RETAIN))
         return OUTCOME_NO_CHANGE;
     for (size_t i = 0; i < c->n_expired_points; i++)
-        changed |= point_expire(a->state, c->expired_points[i]);
+        changed |= point_expire(a, c->expired_points[i]);
     for (size_t i = 0; i < c->n_expired_images; i++)
         changed |= image_expire(a->state, c->expired_images[i]);
     for (size_t i = 0; i < c->n_volumes; i++)

@@ -233,7 +233,8 @@ static bool is_absent(const End *c, const char *snapshot) {
 
 /* Masters that were rolled back list backups that have since been pruned. An absence therefore proves a loss only in a
  * reconciled state. Otherwise maintenance, which follows a reconciliation, becomes due and decides. */
-static void absent_mark(struct state *state, struct backup_repository *r, const End *c) {
+static void absent_mark(struct apply *a, struct backup_repository *r, const End *c) {
+    struct state *state = a->state;
     const bool is_loss = r->work == BACKUP_WORK(MAINTAIN) || backups_are_reconciled(state);
     const uint64_t published = state_backup_target(state)->published;
     const char *role = r->role;
@@ -242,6 +243,7 @@ static void absent_mark(struct state *state, struct backup_repository *r, const 
         const struct point *p = state_point(state, backup_point_id(c->absent[i]));
         if (!p || p->damaged || strcmp(p->snapshot, c->absent[i]) != 0 || strcmp(p->role, role) != 0) continue;
         point_change(state, p)->damaged = true;
+        spares_withdraw(a, p);
         if (p->upload <= published && !p->staged) backup_damage_note(state, role);
     }
     for (const struct image_backup *b = NULL; c->n_absent && (b = state_image_backup_next(state, b ? b->number : 0));) {
@@ -253,13 +255,14 @@ static void absent_mark(struct state *state, struct backup_repository *r, const 
 }
 
 /* Records what an agent has found out about the stored data. After a loss, the next upload looks for more. */
-static void findings_record(struct state *state, struct backup_repository *r, const End *c) {
+static void findings_record(struct apply *a, struct backup_repository *r, const End *c) {
+    struct state *state = a->state;
     const bool is_upload = r->work != BACKUP_WORK(MAINTAIN);
     if (is_upload && r->verifies && !c->has_failure) {
         if (r->run > r->verified_run) r->verified_run = r->run;
         r->verify_ms = time_add(state->cluster_ms, UPLOAD_VERIFY_INTERVAL_MS);
     }
-    absent_mark(state, r, c);
+    absent_mark(a, r, c);
     if (c->repaired) r->intact_upload = state_backup_target(state)->uploads + 1;
     if (c->repaired || (c->has_failure && c->failure == BACKUP_WORK_FAILURE(DAMAGED)))
         backup_damage_note(state, r->role);
@@ -308,7 +311,7 @@ enum outcome_code apply_backup_end(struct apply *a, const End *c) {
     if (r->work == BACKUP_WORK(MAINTAIN)) restores_wake(a, r->role);
     if (r->revoked || (c->has_failure && !c->error)) return OUTCOME_OK;
 
-    if (r->agent) findings_record(a->state, r, c);
+    if (r->agent) findings_record(a, r, c);
     if (r->work == BACKUP_WORK(UPLOAD_VOLUME))
         volume_upload_end(a, r, c);
     else if (r->work == BACKUP_WORK(UPLOAD_IMAGE))

@@ -32,7 +32,7 @@ const struct point *volume_previous_backup(const struct state *state, const stru
     const struct point *previous = volume_backup(state, volume);
     if (previous) return previous;
     for (const struct point *p = NULL; (p = point_of_name_after(state, volume->role, volume->name, p));)
-        if (point_is_backup(p) && !p->damaged && (!previous || point_is_newer(p, previous)) &&
+        if (point_is_backup(p) && !p->damaged && !p->staged && (!previous || point_is_newer(p, previous)) &&
             point_volume(state, p) == volume)
             previous = p;
     return previous;
@@ -81,6 +81,10 @@ int backup_pin_check(const struct state *state, const struct point *point, const
                        "Restore point " POINT_ID_FORMAT " is not a backup: see conclave volume history", point->id);
     if (point->damaged)
         return err_set(err, ERR_EXISTS, "Backup " POINT_ID_FORMAT " is damaged: pin another one", point->id);
+    if (point->staged)
+        return err_set(err, ERR_EXISTS,
+                       "Backup " POINT_ID_FORMAT " awaits the uploads of its stack's other volumes: try again later",
+                       point->id);
     for (const struct point *p = NULL; (p = point_of_name_after(state, point->role, point->name, p));) {
         count += p->pinned;
         if (p != point && *name && !strcmp(p->label, name))

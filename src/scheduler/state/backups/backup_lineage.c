@@ -17,9 +17,9 @@ uint64_t trashed_volume_backup(const struct state *state, const struct volume *v
 
 uint64_t restored_point_backup(const struct state *state, const struct point *point, const struct volume *volume) {
     if (!is_enabled(state) || strcmp(point->name, volume->name) != 0) return 0;
-    /* Undoing a restore brings back the data that the volume's own backups are of. */
-    const bool undoes = point->kind == POINT_KIND(REPLACED) && volume->inherited_backup;
-    if (uuid_same(point->mark, volume->mark) && !undoes) return 0;
+    /* The volume's own point changes the lineage only if it is of the data from before an inheritance. */
+    const bool is_later = point->kind == POINT_KIND(SNAPSHOT) && point->number > volume->inherited_at;
+    if (uuid_same(point->mark, volume->mark) && (!volume->inherited_backup || is_later)) return 0;
     if (point_is_backup(point)) return point->id;
     if (state_point(state, point->volume_backup)) return point->volume_backup;
     const struct point *backup = point_mark_backup(state, point);
