@@ -79,8 +79,20 @@ def test_a_pinned_backup_stays_and_is_restored_by_its_name(site):
     prune_to(site)
 
 
+def test_a_long_upload_does_not_delay_another_team_on_its_machine(site):
+    site.rewrite("rows")
+    with site.paused("backup", "backup", "run"):
+        site.create_volume("posts", role="blog")
+        site.cli("backup", "run", "-d")
+        until("the other team's upload", lambda: site.points("posts"))
+    site.down("posts", "--role", "blog")
+    site.cli("volume", "rm", "--purge", "posts", "--role", "blog")
+
+
 def test_a_host_without_a_cluster_lists_the_backups_with_the_saved_output_of_setup(site):
     saved = site.where / "setup.txt"
+    site.cli("backup", "run")
+    until("the older backups expire", lambda: len(site.get("backups")["backups"]) == 1)
     listed = json.loads(site.must("backup", "ls", "--json"))
     environment = {"CONCLAVE_MASTER": "127.0.0.1:1"}
     for text in (

@@ -43,9 +43,27 @@ static bool is_connected(const struct scan *s, const struct agent *agent) {
     return agent && s->policy->is_connected(s->policy->ctx, agent);
 }
 
-static bool is_idle(const struct scan *s, uint32_t agent) {
-    for (uint32_t i = 0; i < s->pass->writer_count; i++)
-        if (s->pass->writers[i] == agent) return false;
+static uint64_t team_hash(const char *role) {
+    return hash64_of(role, strcspn(role, "/"));
+}
+
+static bool has_had_turn(const struct scan *s, const struct backup_writer *writer) {
+    return s->cluster_ms >= time_add(writer->since_ms, BACKUP_TURN_MS);
+}
+
+static const struct backup_writer *writer_find(const struct backup_pass *pass, uint64_t lease) {
+    for (uint32_t i = 0; i < pass->writer_count; i++)
+        if (pass->writers[i].lease == lease) return &pass->writers[i];
+    return NULL;
+}
+
+/* restic cannot pause an upload, so other teams start beside one that takes long. */
+static bool may_write(const struct scan *s, uint32_t agent, const char *role) {
+    unsigned count = 0;
+    for (const struct backup_writer *w = s->pass->writers; w < s->pass->writers + s->pass->writer_count; w++) {
+        if (w->agent != agent) continue;
+        if (!has_had_turn(s, w) || w->team_hash == team_hash(role) || ++count == AGENT_WRITERS_MAX) return false;
+    }
     return s->pass->writer_count < BACKUP_WRITERS_MAX;
 }
 
@@ -83,8 +101,13 @@ static void candidate_insert(struct backup_pass *pass, const struct backup_candi
 static void upload_consider(const struct scan *s, const char *role, struct backup_candidate candidate) {
     const struct backup_repository *r = state_backup_repository(s->state, role);
     if (backup_limit_fault(s->state, role)) return;
+    const struct backup_writer *writer = r && r->lease ? writer_find(s->pass, r->lease) : NULL;
+    if (writer && has_had_turn(s, writer)) {
+        s->pass->has_long_upload = true;
+        return;
+    }
     s->pass->has_uploads = true;
-    if ((r && r->lease) || !is_idle(s, candidate.agent)) return;
+    if ((r && r->lease) || !may_write(s, candidate.agent, role)) return;
     candidate.role_hash = hash64_of(role, strlen(role));
     candidate_insert(s->pass, &candidate);
 }
@@ -156,11 +179,15 @@ static void image_scan(const struct scan *s, const struct image *image) {
 
 static void pass_start(const struct scan *s) {
     struct backup_pass *pass = s->pass;
+    const struct backup_pass previous = *pass;
     *pass =
         (struct backup_pass){.phase = BACKUP_PASS_VOLUMES, .run = backup_run_is_active(s->target) ? s->target->run : 0};
-    for (const struct backup_repository *r = NULL; (r = backup_repository_after(s->state, r));)
-        if (r->lease && r->agent && pass->writer_count < BACKUP_WRITERS_MAX)
-            pass->writers[pass->writer_count++] = r->agent;
+    for (const struct backup_repository *r = NULL; (r = backup_repository_after(s->state, r));) {
+        if (!r->lease || !r->agent || pass->writer_count == BACKUP_WRITERS_MAX) continue;
+        const struct backup_writer *known = writer_find(&previous, r->lease);
+        pass->writers[pass->writer_count++] =
+            (struct backup_writer){r->lease, team_hash(r->role), known ? known->since_ms : s->cluster_ms, r->agent};
+    }
 }
 
 /* Scans one record. Returns false at the end of the pass. */
@@ -220,7 +247,7 @@ static bool maintenance_propose(const struct scan *s) {
         if (!maintenance_is_due(s, r) || backups_are_in_use(s->state, r->role)) continue;
         const struct agent *agent = maintainer_choose(s, r);
         if (!agent) return false;
-        if (!is_idle(s, agent->number)) continue;
+        if (!may_write(s, agent->number, r->role)) continue;
         /* After a successful RETAIN, the retry time is the time at which it ended. */
         if (!backups_are_reconciled(s->state) || s->cluster_ms > s->cluster->maintenance_retry_ms + RECONCILED_MS)
             return true;
@@ -237,7 +264,7 @@ static bool write_is_due(const struct scan *s) {
     const struct backup_target *t = s->target;
     if (s->cluster_ms < s->cluster->retry_ms) return false;
     if (t->unclaimed || s->wall_ms >= cluster_backup_due_ms(t, s->wall_ms)) return true;
-    if (s->pass->run) return false;
+    if (s->pass->run && !s->pass->has_long_upload) return false;
     if (s->cluster->failures || has_elapsed(t->written_wall_ms, CLUSTER_BACKUP_INTERVAL_MS, s->wall_ms)) return true;
     return t->uploads > t->published && !s->pass->has_uploads &&
            has_elapsed(t->written_wall_ms, PUBLISH_GAP_MS, s->wall_ms);

@@ -7,22 +7,31 @@
 
 #include "scheduler/state/backups/backup_status.h"
 
-#define BACKUP_WRITERS_MAX       16    /* agents that hold a lease at one time */
+#define BACKUP_WRITERS_MAX       16    /* leases of agents at one time */
+#define AGENT_WRITERS_MAX        3     /* of those, on one agent; each is of another top-level role */
+#define BACKUP_TURN_MS           10000 /* after which a writer no longer has its agent to itself */
 #define BACKUP_ABSENCE_MS        10000 /* how long a run waits for a silent agent, which may only be restarting */
 #define BACKUP_CHECK_INTERVAL_MS UINT64_C(86400000)
 #define BACKUP_CHECK_PARTS       30 /* each check reads one part of the data */
 
 struct command;
 
+struct backup_writer {
+    uint64_t lease, team_hash;
+    uint64_t since_ms; /* the cluster time at which this leader first saw it */
+    uint32_t agent;
+};
+
 struct backup_pass { /* what one scan of all volumes and images has found */
     enum { BACKUP_PASS_START, BACKUP_PASS_VOLUMES, BACKUP_PASS_IMAGES } phase;
     uint64_t cursor;
-    uint64_t run;                         /* that was active at the start, or 0 */
-    uint32_t writers[BACKUP_WRITERS_MAX]; /* agents */
+    uint64_t run; /* that was active at the start, or 0 */
+    struct backup_writer writers[BACKUP_WRITERS_MAX];
     uint32_t writer_count;
     uint64_t pending, failed; /* in the run */
     char first_error[BACKUP_ERROR_MAX + 1];
-    bool has_uploads;     /* some are waiting or running */
+    bool has_uploads;     /* some are waiting or running, except in a role whose writer has had its turn */
+    bool has_long_upload; /* in such a role */
     bool has_lost_volume; /* a volume with a backup has no data on a live machine */
     struct backup_candidate {
         uint32_t work, agent;
