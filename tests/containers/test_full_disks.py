@@ -60,6 +60,10 @@ def run_in_last_copy(site, service: str, script: str) -> None:
     site.cli("task", "exec", tasks(site, service)[-1], "--", "sh", "-c", line, status=None)
 
 
+def volume_bytes(site, prefix: str) -> int:
+    return sum(row.get("bytes", 0) for row in site.get("volumes")["volumes"] if row["name"].startswith(prefix))
+
+
 def take_last_blocks() -> None:
     """Leaves nothing for the agent's own files."""
     tool("sync", "-f", DISK)
@@ -187,6 +191,7 @@ def test_renewing_volumes_stops_a_service_only_if_that_frees_the_disk(site):
     await_space(site)
     run_in_last_copy(site, "cache-main", f"exec 3>/cache/junk; {FILL}; exec 3>&-")
     await_alarm(site, FULL, "largest user: service cache-main")
+    wait_until("the masters know the size", PATIENCE, lambda: volume_bytes(site, "cache_") > 30 << 20, 0.2)
     site.cli(*renew)
     await_space(site)
     site.down("cache")
