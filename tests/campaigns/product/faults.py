@@ -155,9 +155,9 @@ def restored_masters(turn: Turn) -> Iterator[bool]:
     trial.webhook.posts.clear()
     for fact in [*trial.facts.values(), *(fact for stack in trial.stacks.values() for fact in stack.facts)]:
         fact.forget()
-    for stack in trial.stacks.values():
+    for name, stack in trial.stacks.items():
         # The successful exit of a set-up service after the snapshot is such a change.
-        if stack not in trial.idle or f"{stack.name}-setup" in running:
+        if stack not in trial.idle or f"{name}-setup" in running:
             stack.withdraw()
     for machine in masters:
         machine.start("master")
