@@ -11,7 +11,7 @@
 #define LINES_MAX  1000
 #define KEY_LABEL  "Recovery key:"
 #define KEY_FIELD  "\"key\":"
-#define NO_KEY     "no recovery key provided: pass a file that contains it with --key-file, or set " RECOVERY_KEY_VARIABLE
+#define NO_KEY     "no recovery key provided: pass its file with --key-file, or set " RECOVERY_KEY_VARIABLE
 #define UTF8_BOM   "\xef\xbb\xbf"
 
 static const char *key_variable(void) {
