@@ -139,6 +139,8 @@ CONCURRENT = {
         conclave backup setup /none --keep-daily 1000 => 64 retention count
         conclave backup run => 1 backup setup
         conclave backup key => 1 backup setup
+        conclave backup pin none => 1 none
+        conclave backup unpin none kept => 1 no restore point
         conclave backup test none => 1 not found
         conclave backup restore --missing => 1 backup setup
         conclave backup disable --yes

@@ -115,7 +115,8 @@ principal    200 GET    restore-points,volume-protections?role=private
 principal    404 GET    volume-jobs/999
 principal    200 GET    incidents?search=none
 principal    404 GET    incidents/999999
-principal    404 DELETE restore-points/999
+principal    404 DELETE restore-points/999,restore-points/999/pin
+principal    404 PUT    restore-points/999/pin {}
 principal    404 POST   restore-points/999/restore,volume-jobs/999/cancel
 principal    404 POST   volume-snapshots {"volumes": [999]}
 inside       200 POST   volume-protections?role=private {"protections": [{"volume": "none"}]}

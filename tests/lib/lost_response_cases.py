@@ -165,6 +165,16 @@ STORIES = {
         ),
         Step("conclave backup run", after="test $(field run conclave backup status) = 1", says="is complete"),
         Step("conclave backup test shop", after="lacks backup-test conclave volume ls", says="passed"),
+        Step(
+            "conclave backup pin $(conclave backup status | awk '$2 == \"ok\" {print $1; exit}') --name kept",
+            after="has 'pinned as kept' conclave volume history",
+            says="is pinned",
+        ),
+        Step(
+            "conclave backup unpin $(conclave volume history | awk '/pinned/ {print $2, $1}')",
+            after="lacks pinned conclave volume history",
+            says="is released",
+        ),
         Step("conclave backup disable --yes", says="nothing was deleted"),
     ],
     "proxy": [

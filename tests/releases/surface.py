@@ -219,6 +219,9 @@ class Probes:
             accept = "recover accept-loss --data-dir DIR"
             self.all[f"exit {accept} :", f"json {accept} :"] = lambda: self.command(accept)
             self.route_add("master", "POST", "backups/recovery/start", "{}")
+            self.commands_add("backup unpin vault_notes POINT", "backup pin vault_notes POINT")
+            for method in "PUT", "DELETE":
+                self.route_add("master", method, "restore-points/POINT/pin", "{}")
             self.all[route_subject("master", "POST", "deployments/submit", ""),
                      route_subject("master", "GET", "deployments/DEPLOYMENT", ""),
                      route_subject("master", "POST", "deployments/DEPLOYMENT/cancel", "")] = self.deployment
