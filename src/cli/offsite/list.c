@@ -78,7 +78,7 @@ CLI_COMMAND("backup", "ls", backup_ls_main, "[URL]", .help = "list the backups o
                      "To see the time of a volume's data, run conclave volume history. With a URL, the command needs\n"
                      "no cluster, but restic, the recovery key and the storage credentials.",
             .examples = "conclave backup ls\n"
-                        "conclave backup ls s3:s3.example.com/backups/production --key-file recovery.key\n");
+                        "conclave backup ls s3:s3.example.com/backups --key-file recovery.key\n");
 int backup_ls_main(int argc, char **argv) {
     static struct service_client c = {.shows_only = true};
     static struct target_input input;
