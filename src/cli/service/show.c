@@ -502,8 +502,8 @@ static void why_print(struct service_client *c, const ServiceView *view, const C
     char next[32];
     if (s->last_run) service_say(c, "The last run, %s: %s.", s->last_run->label, s->last_run->result);
     if (s->next_due_wall_ms) service_say(c, "The next run is at %s.", service_time_text(s->next_due_wall_ms, next));
-    if (s->stack_phase) service_say(c, "A deployment of its stack is in progress (phase: %s).", s->stack_phase);
     if (*s->reason) service_say(c, "%s", s->reason);
+    if (s->stack_phase) service_say(c, "A deployment of its stack is in progress (phase: %s).", s->stack_phase);
     if (s->lease_ms)
         service_say(
             c,
