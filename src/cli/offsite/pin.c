@@ -37,7 +37,7 @@ CLI_COMMAND("backup", "pin", backup_pin_main, "VOLUME [POINT]",
                      "accept the name of a pinned backup.",
             .like = "backup-hold backup-keep",
             .examples = "conclave backup pin shop_orders --name year-end\n"
-                        "conclave volume restore shop_orders --from year-end\n");
+                        "conclave backup pin shop_orders 3fa9c1\n");
 int backup_pin_main(int argc, char **argv) {
     static struct service_client c;
     struct volume_query q = {0};
