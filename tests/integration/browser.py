@@ -147,7 +147,7 @@ class World:
 
     def report(self, host: str) -> dict:
         """What the page of this host got; it stands still until it is sent on."""
-        report = self.site.reports.get(timeout=120)
+        report = self.site.reports.get(timeout=30)
         check(report["host"] == host, f"{host} was to report, not {report}")
         return report["got"]
 
