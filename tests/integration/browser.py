@@ -13,6 +13,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
@@ -147,7 +148,10 @@ class World:
 
     def report(self, host: str) -> dict:
         """What the page of this host got; it stands still until it is sent on."""
-        report = self.site.reports.get(timeout=30)
+        while self.site.reports.empty():    # Chromium's speed depends on the load. The test's timeout ends a hang.
+            check(self.browser.process.poll() is None, f"chromium exited before {host} reported")
+            time.sleep(0.05)
+        report = self.site.reports.get()
         check(report["host"] == host, f"{host} was to report, not {report}")
         return report["got"]
 
