@@ -10,6 +10,8 @@ static void status_try(const uint8_t *data, size_t size) {
     struct side_facts f;
     memcpy(text, data, size);
     (void)drbd_status_is_known(text);
+    (void)drbd_status_core_version(text);
+    (void)drbd_write_totals(text, &(struct write_totals){0});
     (void)drbd_completed_requests(text, &(uint64_t){0});
     if (!drbd_status_read(text, REPLICA_PORT_FIRST, &f)) return;
     CHECK(f.percent <= 100 && (f.exists || f.disk == DISK_DISKLESS));

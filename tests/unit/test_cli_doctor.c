@@ -168,6 +168,13 @@ static void an_unsupported_drbd_version_is_named(void **state) {
     assert_finds(0, "unsupported DRBD module version 9.2");
 }
 
+static void drbd_9_in_its_compatibility_mode_is_untested(void **state) {
+    (void)state;
+    survey.nodes[survey.count++] =
+        (struct surveyed){.name = "agent nine", .metrics = "conclave_agent_untested_drbd_version 903\n"};
+    assert_finds(0, "agent nine has DRBD 9.3 in its 8.4 compatibility mode, which is untested");
+}
+
 static void odd_answers_are_harmless(void **state) {
     (void)state;
     survey.nodes[0].metrics = "process_max_fds nan\nconclave_clock_seconds \n7\nconclave_disk_free_bytes 1";
@@ -186,6 +193,7 @@ int main(void) {
         cmocka_unit_test_setup(blocked_ports_are_named, sound_cluster),
         cmocka_unit_test_setup(a_missing_controller_is_named_with_its_remedy, sound_cluster),
         cmocka_unit_test_setup(a_host_on_which_drbd_can_hang_is_a_problem, sound_cluster),
+        cmocka_unit_test_setup(drbd_9_in_its_compatibility_mode_is_untested, sound_cluster),
         cmocka_unit_test_setup(an_unsupported_drbd_version_is_named, sound_cluster),
         cmocka_unit_test_setup(odd_answers_are_harmless, sound_cluster),
     };

@@ -78,6 +78,55 @@ static void a_status_that_is_cut_or_strange_tells_nothing(void **unused) {
     assert_false(drbd_status_is_known("version: 9.2.5 (api:2/proto:86-122)\n") || drbd_status_is_known(""));
 }
 
+static void drbd_9_names_its_real_version_after_core(void **unused) {
+    static const char status[] = "version: 8.4.11 (api:1/proto:86-124) (compat 8.4) core: 9.3.1\nsrcversion: 01\n";
+    (void)unused;
+    assert_true(drbd_status_is_known(status));
+    assert_int_equal(drbd_status_core_version(status), 903);
+    assert_int_equal(drbd_status_core_version(STATUS), 0);
+}
+
+struct resync_run {
+    struct resync_rate rate;
+    struct write_totals totals;
+    uint64_t now_ms, resynced_kb;
+};
+
+/* A write takes `usual_us` on an idle link, and waits for as much of the time as the resync occupies the link. Returns
+ * the mean latency of the run. */
+static uint64_t resync_run(struct resync_run *r, enum resync_phase phase, uint32_t link_kb, uint64_t usual_us,
+                           unsigned seconds) {
+    const struct write_totals before = r->totals;
+    r->resynced_kb = 0;
+    for (unsigned i = 0; i < seconds; i++) {
+        const uint32_t used_kb = r->rate.kb < link_kb ? r->rate.kb : link_kb;
+        const uint64_t latency_us = used_kb < link_kb ? usual_us * link_kb / (link_kb - used_kb) : 200000;
+        r->resynced_kb += used_kb;
+        r->totals.count += usual_us ? 20 : 0;
+        r->totals.ms += usual_us ? (uint32_t)(20 * latency_us / 1000) : 0;
+        resync_rate_update(&r->rate, phase, r->totals, r->now_ms += RESYNC_SAMPLE_MS);
+    }
+    return usual_us ? (r->totals.ms - before.ms) * UINT64_C(1000) / (r->totals.count - before.count) : 0;
+}
+
+static void a_resync_takes_the_share_of_any_link_that_keeps_writes_fast(void **unused) {
+    (void)unused;
+    for (uint32_t link_kb = 6000; link_kb < 400000; link_kb = link_kb * 3 / 2) {
+        struct resync_run r = {.totals.ms = UINT32_MAX - 5000};
+        if (link_kb % 4) (void)resync_run(&r, RESYNC_COMPLETE, link_kb, 4000, 10);
+        assert_in_range(resync_run(&r, RESYNC_RUNNING, link_kb, 4000, 120), 4000, 3 * 4000);
+        assert_in_range(r.resynced_kb / 120, link_kb / 4, link_kb);
+
+        (void)resync_run(&r, RESYNC_RUNNING, link_kb, 40000, 130); /* a slower workload must not starve the resync */
+        (void)resync_run(&r, RESYNC_RUNNING, link_kb, 40000, 60);
+        assert_in_range(r.resynced_kb / 60, link_kb / 4, link_kb);
+        (void)resync_run(&r, RESYNC_RUNNING, link_kb, 0, 6);
+        assert_int_equal(r.rate.kb, RESYNC_RATE_FULL_KB);
+        (void)resync_run(&r, RESYNC_COMPLETE, link_kb, 0, 1);
+        assert_int_equal(r.rate.kb, 0);
+    }
+}
+
 /* Its names are the longest that there are. */
 static void metadata_make(uint64_t epoch, struct replica_metadata *ret, uint8_t slot[METADATA_SLOT_BYTES]) {
     struct replica_view *view = &ret->order.view;
@@ -166,6 +215,8 @@ int main(void) {
         cmocka_unit_test(each_minor_has_its_own_facts),
         cmocka_unit_test(only_a_link_that_carries_writes_is_connected),
         cmocka_unit_test(a_status_that_is_cut_or_strange_tells_nothing),
+        cmocka_unit_test(drbd_9_names_its_real_version_after_core),
+        cmocka_unit_test(a_resync_takes_the_share_of_any_link_that_keeps_writes_fast),
         cmocka_unit_test(metadata_tell_whether_the_host_has_rebooted),
         cmocka_unit_test(a_damaged_heartbeat_is_rejected),
         cmocka_unit_test(destructive_actions_have_preconditions),

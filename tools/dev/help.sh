@@ -67,7 +67,7 @@ Fault injection and fuzzing:
                                 record            record the requests of the integration tests
                                 compare OLD NEW   replay the recorded requests
                                 sweep OLD NEW     try every path, method and parameter in the OpenAPI file
-  ./dev kernels NAME          test replicated volumes under User-Mode Linux (CONCLAVE_KERNEL: 6.1 or 6.12)
+  ./dev kernels NAME          test replicated volumes under User-Mode Linux (CONCLAVE_KERNEL: 6.1, 6.12, 7.2)
                                 life, sides       volume lifecycle, and replica management on the agent
                                 failover          time power cuts of a stack with x-failover
                                 drill             a machine drill of the database's host
@@ -80,8 +80,10 @@ Fault injection and fuzzing:
                                 undo              snapshots, restores and the trash, with failovers
                                 backup            restoring a replicated volume from an off-site backup
                                 stored_replicas   replicas and restore points that a release has written
+                                slow_link         commit latency during a resync at 100 Mbit/s
+                                drbd_versions     what doctor says about DRBD on Linux 7.2, and about DRBD 9
                                 stuck_io          alarm and failover for I/O that is stuck in DRBD
-                                losses            10 losses of the secondary under load, on both kernels
+                                losses            10 losses of the secondary under load, on each kernel
                                 upgrade           upgrade from and downgrade to 0.3.0
                                 cost              flushes and reserved space
                                 initial, resync   sync traffic for a new volume, and after a crash

@@ -149,6 +149,9 @@ void metrics_write(const struct agent_api_options *o, struct buf *ret) {
     put(ret, "unsupported_drbd_version", "gauge",
         "DRBD module version (100 * major + minor) if the module is unsupported, otherwise 0",
         volumes_unsupported_drbd());
+    put(ret, "untested_drbd_version", "gauge",
+        "real DRBD version (100 * major + minor) if a later module presents itself as 8.4, otherwise 0",
+        volumes_untested_drbd());
     metrics_tasks(ret, o->engine);
     metrics_alarms(ret, engine_room(o->engine));
     metrics_controllers(ret, o->scope);

@@ -1,5 +1,5 @@
-set(shared drbd_status.c heartbeat.c kernel.c metadata.c side.c side_actions.c side_checks.c side_proof.c
-  side_state.c stuck_io.c) # with the worker and the simulator
+set(shared drbd_status.c heartbeat.c kernel.c metadata.c resync_rate.c side.c side_actions.c side_checks.c
+  side_proof.c side_state.c stuck_io.c) # with the worker and the simulator
 conclave_library(conclave_replica_common SOURCES ${shared} LIBS conclave_agent_common conclave_container_request)
 
 # The worker is a program of its own, carried inside the binary, so that the agent never waits for a device.

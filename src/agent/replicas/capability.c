@@ -44,6 +44,11 @@ unsigned replicas_unsupported_drbd(void) {
     return status && !drbd_status_is_known(status) ? drbd_status_version(status) : 0;
 }
 
+unsigned replicas_untested_drbd(void) {
+    const char *status = kernel_status();
+    return status && drbd_status_is_known(status) ? drbd_status_core_version(status) : 0;
+}
+
 void capability_probe(struct replicas *r) {
     static const struct worker_job load = {.action = ACT_NOTHING};
     uint64_t now = clock_mono_ms();

@@ -20,15 +20,24 @@ static bool begins(const char *text, const char *prefix) {
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-unsigned drbd_status_version(const char *text) {
-    static const char label[] = "version: ", digits[] = "0123456789";
+static unsigned version_after(const char *text, const char *label) {
+    static const char digits[] = "0123456789";
     uint64_t major, minor;
-    if (!begins(text, label)) return 0;
+    if (!text || !begins(text, label)) return 0;
     text += strlen(label);
+    text += strspn(text, " ");
     size_t len = strspn(text, digits);
     if (text[len] != '.' || !number_parse(text, len, 99, &major)) return 0;
     text += len + 1;
     return number_parse(text, strspn(text, digits), 99, &minor) ? (unsigned)(100 * major + minor) : 0;
+}
+
+unsigned drbd_status_version(const char *text) {
+    return version_after(text, "version:");
+}
+
+unsigned drbd_status_core_version(const char *text) {
+    return version_after(strstr(text, "core:"), "core:");
 }
 
 bool drbd_status_is_known(const char *text) {
@@ -129,15 +138,28 @@ bool drbd_status_read(const char *text, uint32_t minor, struct side_facts *ret) 
     return *text == '\0';
 }
 
-bool drbd_completed_requests(const char *text, uint64_t *ret) {
-    enum { READS = 0, WRITES = 4, DISCARDS = 11 };
-    uint64_t fields[DISCARDS + 1];
-    for (size_t i = 0; i < ARRAY_SIZE(fields); i++) {
+enum statistic { READS = 0, WRITES = 4, WRITE_MS = 7, DISCARDS = 11 };
+
+static bool statistics_parse(const char *text, uint64_t ret[DISCARDS + 1]) {
+    for (size_t i = 0; i <= DISCARDS; i++) {
         text += strspn(text, " ");
         size_t len = strspn(text, "0123456789");
-        if (!number_parse(text, len, UINT64_MAX / 4, &fields[i])) return false;
+        if (!number_parse(text, len, UINT64_MAX / 4, &ret[i])) return false;
         text += len;
     }
+    return true;
+}
+
+bool drbd_completed_requests(const char *text, uint64_t *ret) {
+    uint64_t fields[DISCARDS + 1];
+    if (!statistics_parse(text, fields)) return false;
     *ret = fields[READS] + fields[WRITES] + fields[DISCARDS];
+    return true;
+}
+
+bool drbd_write_totals(const char *text, struct write_totals *ret) {
+    uint64_t fields[DISCARDS + 1];
+    if (!statistics_parse(text, fields)) return false;
+    *ret = (struct write_totals){fields[WRITES], (uint32_t)fields[WRITE_MS]};
     return true;
 }

@@ -16,7 +16,8 @@
 #include "base/number.h"
 #include "base/text_file.h"
 
-#define SECTOR_BYTES 512
+#define SECTOR_BYTES     512
+#define STATISTICS_BYTES 512
 
 const char *kernel_status(void) {
     static char text[DRBD_STATUS_BYTES];
@@ -71,11 +72,21 @@ bool kernel_file_system_sends_flushes(uint32_t minor) {
     return strncmp(options, "rw\n", 3) == 0 && strstr(options, "\nbarrier\n") && !kernel_file_system_has_errors(device);
 }
 
-bool kernel_completed_requests(uint32_t minor, uint64_t *ret) {
-    char path[64], text[512];
+static const char *statistics_read(uint32_t minor, char ret[STATISTICS_BYTES]) {
+    char path[64];
     (void)snprintf(path, sizeof path, "/sys/block/drbd%u/stat", (unsigned)minor);
-    (void)text_file_read(AT_FDCWD, path, text, sizeof text);
-    return drbd_completed_requests(text, ret);
+    (void)text_file_read(AT_FDCWD, path, ret, STATISTICS_BYTES);
+    return ret;
+}
+
+bool kernel_completed_requests(uint32_t minor, uint64_t *ret) {
+    char text[STATISTICS_BYTES];
+    return drbd_completed_requests(statistics_read(minor, text), ret);
+}
+
+bool kernel_write_totals(uint32_t minor, struct write_totals *ret) {
+    char text[STATISTICS_BYTES];
+    return drbd_write_totals(statistics_read(minor, text), ret);
 }
 
 uint64_t kernel_room(int fd, uint64_t reclaimable) {

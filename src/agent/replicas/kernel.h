@@ -3,6 +3,7 @@
 #ifndef CONCLAVE_AGENT_REPLICAS_KERNEL_H
 #define CONCLAVE_AGENT_REPLICAS_KERNEL_H
 
+#include "agent/replicas/resync_rate.h"
 #include "agent/replicas/side.h"
 
 /* Returns the text of /proc/drbd, which lasts until the next call: "" without the module, NULL if it cannot be read. */
@@ -23,5 +24,6 @@ bool kernel_file_system_has_errors(const char *device);
 bool kernel_file_system_sends_flushes(uint32_t minor);
 /* Reads how many requests the minor has completed. */
 bool kernel_completed_requests(uint32_t minor, uint64_t *ret);
+bool kernel_write_totals(uint32_t minor, struct write_totals *ret);
 
 #endif

@@ -315,6 +315,7 @@ static bool device_step(struct replica *s) {
         action_begin(&s->device, action);
     else if (!files_busy && (action = side_next_on_files(&s->side)) != ACT_NOTHING)
         action_begin(&s->files, action);
+    resync_limit_step(s);
     return true;
 }
 

@@ -198,6 +198,7 @@ void replicas_close(struct replicas *r) {
     r->closing = true;
     uv_close((uv_handle_t *)&r->timer, NULL);
     worker_leave(r->loader);
+    worker_leave(r->limiter);
     for (size_t i = 0; i < r->n; i++) {
         worker_leave(r->sides[i]->device.worker);
         worker_leave(r->sides[i]->files.worker);

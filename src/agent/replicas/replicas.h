@@ -60,6 +60,8 @@ bool replicas_are_down(const struct replicas *r);
 bool replicas_may_hang(const struct replicas *r);
 /* Returns the version of the loaded DRBD module as 100 * major + minor if it is unsupported, and otherwise 0. */
 unsigned replicas_unsupported_drbd(void);
+/* Likewise for a later module that presents itself as 8.4. The agent uses it. */
+unsigned replicas_untested_drbd(void);
 
 struct replicas_list {
     struct replica_report_message messages[AGENT_REPLICAS_MAX];

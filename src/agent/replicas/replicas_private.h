@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "agent/replicas/replicas.h"
+#include "agent/replicas/resync_rate.h"
 #include "agent/replicas/worker_process.h"
 
 #define LOCK_DEVICE    "device.lock"
@@ -36,6 +37,8 @@ struct replica {
     bool needs_flushes; /* the attached image is not synchronous */
     bool removed;       /* it ends with the action on its files */
     char logged[REPLICA_ERROR_BYTES]; /* the last failure */
+    struct resync_rate resync_rate;
+    uint32_t applied_rate_kb; /* as `resync_rate.kb` */
 };
 
 struct standing_order {
@@ -60,6 +63,9 @@ struct replicas {
     struct worker_process *loader; /* of the modules */
     uint64_t probe_ms, load_ms;    /* when each is due */
     bool load_failed;
+
+    struct worker_process *limiter; /* sets the rate of a resync */
+    uint64_t limit_ms;              /* when it may run again after a failure */
 };
 
 /* Reads the metadata of the side with this key. ERR_NOT_FOUND, ERR_CORRUPT, or why it cannot be read now. */
@@ -79,5 +85,6 @@ int lane_lock(const struct replica_place *place, const char *lock_name);
 /* Does all that is due now. */
 void replicas_run(struct replicas *r);
 void capability_probe(struct replicas *r);
+void resync_limit_step(struct replica *s);
 
 #endif

@@ -87,6 +87,8 @@ enum side_action {
     ACT_REMOVE,        /* the same, and the metadata last. The side then ends */
     /* The heartbeat lane. */
     ACT_HEARTBEAT, /* writes `heartbeat.writing` to the disk */
+    /* No lane. */
+    ACT_LIMIT_RESYNC, /* sets the highest rate of a resync (resync_rate.h) */
     /* The files lane. */
     ACT_FILL,            /* makes the file system, and copies the plain directory into it */
     ACT_EMPTY,           /* copies the files into a plain directory, which gets the volume's mark */

@@ -103,6 +103,7 @@ const char *side_action_name(enum side_action action) {
                                                  [ACT_WIPE] = "wipe",
                                                  [ACT_REMOVE] = "remove",
                                                  [ACT_HEARTBEAT] = "heartbeat",
+                                                 [ACT_LIMIT_RESYNC] = "limit-resync",
                                                  [ACT_FILL] = "fill",
                                                  [ACT_EMPTY] = "empty",
                                                  [ACT_CHECK] = "check",

@@ -23,7 +23,8 @@ struct worker_job {
     struct replica_metadata metadata; /* ACT_DOWN needs none */
     struct heartbeat_record heartbeat;
     uint8_t self[16];
-    uint32_t advertised; /* the agent's IPv4 address */
+    uint32_t advertised;     /* the agent's IPv4 address */
+    uint32_t resync_rate_kb; /* per second, for ACT_LIMIT_RESYNC */
     char boot_id[64];
     char work[PATH_MAX];
     char key[REPLICA_KEY_BYTES];

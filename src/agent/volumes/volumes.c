@@ -81,6 +81,10 @@ bool volumes_halted(const struct volumes *v) {
     return replicas_are_down(v->replicas);
 }
 
+unsigned volumes_untested_drbd(void) {
+    return replicas_untested_drbd();
+}
+
 unsigned volumes_unsupported_drbd(void) {
     return replicas_unsupported_drbd();
 }

@@ -80,6 +80,7 @@ bool volumes_have_other_tenant(const struct volumes *v, uint64_t tenant_id);
 bool volumes_may_hang(const struct volumes *v);
 /* Returns the version of the loaded DRBD module as 100 * major + minor if it is unsupported, and otherwise 0. */
 unsigned volumes_unsupported_drbd(void);
+unsigned volumes_untested_drbd(void);
 
 /* Answers the agent that fetches a volume. The token of the leader's order is the only credential. */
 void volumes_stream_handle(struct volumes *v, const struct http_request *request);

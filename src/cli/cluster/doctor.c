@@ -268,6 +268,10 @@ static void replicas_check(const struct survey *s, struct findings *f) {
                          "replace the module with DRBD 8.4, for example by removing drbd-dkms and rebooting",
                          "%s cannot store replicated volumes: unsupported DRBD module version %d.%d", s->nodes[i].name,
                          (int)version / 100, (int)version % 100);
+        if (metric(&s->nodes[i], "conclave_agent_untested_drbd_version", &version) && version > 0 && version < 10000)
+            findings_add(f, VERDICT_NOTE, "use a kernel with DRBD 8.4, or test a failover with conclave drill",
+                         "%s has DRBD %d.%d in its 8.4 compatibility mode, which is untested with replicated volumes",
+                         s->nodes[i].name, (int)version / 100, (int)version % 100);
         if (metric(&s->nodes[i], "conclave_agent_replicas_may_hang", &may_hang) && may_hang > 0)
             findings_add(
                 f, VERDICT_PROBLEM, "run the agent on Linux 6.0 or later, with its work directory on ext4 or XFS",

@@ -11,7 +11,7 @@ from pathlib import Path
 
 TOP = Path(__file__).resolve().parents[3]
 CACHE = TOP / "build/kernels"
-KERNELS = {"6.1": "bookworm", "6.12": "trixie"}     # the Debian suite that has each version
+KERNELS = {"6.1": "bookworm", "6.12": "trixie", "7.2": "forky"}     # the Debian suite that has each version
 DEFAULT_KERNEL = os.environ.get("CONCLAVE_KERNEL", "6.1")
 PACKAGES = ("drbd-utils", "busybox-static")
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/replicas/worker/drbd.h"
 
+#include <inttypes.h>
 #include <unistd.h>
 
 #include "agent/replicas/drbd_status.h"
@@ -13,9 +14,10 @@
 #define FULL_RATE  "--c-max-rate=500M"
 
 /* The activity log covers 4 MiB per extent. A write outside it first costs a metadata write, and a crashed primary
- * resyncs everything inside it. A resync uses the whole link, and yields to applications only down to `c-min-rate`. */
+ * resyncs everything inside it. A resync begins at `resync-rate`, and then uses the whole link. DRBD itself yields to
+ * applications only down to `c-min-rate`, and the agent limits it further if writes are slow (../resync_rate.h). */
 #define DISK_OPTIONS                                                                                                   \
-    FENCING_ON, "--on-io-error=detach", "--al-extents=1237", "--resync-rate=50M", "--c-plan-ahead=10",                 \
+    FENCING_ON, "--on-io-error=detach", "--al-extents=1237", "--resync-rate=10M", "--c-plan-ahead=10",                 \
         "--c-fill-target=2M", "--c-min-rate=20M", FULL_RATE
 #define THROTTLED_RATE "--c-max-rate=10M"
 
@@ -128,6 +130,16 @@ int drbd_verify(const struct worker *w, bool throttled, struct err *err) {
 
 int drbd_invalidate(const struct worker *w, struct err *err) {
     return DRBDSETUP(err, "invalidate", w->minor);
+}
+
+int drbd_limit_resync(struct worker *w, struct err *err) {
+    const uint32_t rate_kb = w->job.resync_rate_kb;
+    struct side_facts state;
+    int rc = state_read(w, &state, err);
+    if (rc || state.verifying || state.suspended || state.link != LINK_CONNECTED) return rc;
+    if (rate_kb == RESYNC_RATE_FULL_KB) return DRBDSETUP(err, "disk-options", w->minor, FULL_RATE);
+    return state.resyncing ? DRBDSETUP(err, "disk-options", w->minor, text_of("--c-max-rate=%" PRIu32 "K", rate_kb))
+                           : 0;
 }
 
 int drbd_reset_disk_options(const struct worker *w, struct err *err) {

@@ -38,6 +38,8 @@ int drbd_resume_io(const struct worker *w, struct err *err);
 int drbd_resize(const struct worker *w, bool connected, struct err *err);
 int drbd_verify(const struct worker *w, bool throttled, struct err *err);
 int drbd_invalidate(const struct worker *w, struct err *err);
+/* Sets the rate of the job on both sides, unless the resync for which it was meant has ended. */
+int drbd_limit_resync(struct worker *w, struct err *err);
 
 /* Enables fencing, and removes the rate limit of a throttled verify. */
 int drbd_reset_disk_options(const struct worker *w, struct err *err);

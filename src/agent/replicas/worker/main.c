@@ -36,6 +36,7 @@ static const struct {
     [ACT_WIPE] = {side_wipe, false, "delete the replica's files"},
     [ACT_REMOVE] = {side_wipe, false, "delete the replica's files"},
     [ACT_HEARTBEAT] = {heartbeat_write, false, "write the heartbeat"},
+    [ACT_LIMIT_RESYNC] = {drbd_limit_resync, true, "set the resync rate"},
     [ACT_FILL] = {files_fill, true, "copy the files to the device"},
     [ACT_EMPTY] = {files_empty, true, "copy the files from the device"},
     [ACT_CHECK] = {fsck_check, true, "access the file system"},

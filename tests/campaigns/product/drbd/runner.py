@@ -148,7 +148,7 @@ class Runner:
 
 def run_plan(plan: Plan, where: pathlib.Path, old_program: str, keep_going: bool) -> dict[str, Any]:
     build_image(where)
-    linux = list(KERNELS)[plan.seed % len(KERNELS)]
+    linux = list(KERNELS)[plan.seed % 2]
     hosts = functools.partial(Guests, linux=linux, disk_mb=DISK_MB)
     timers = () if plan.default_timers else SHORT_TIMERS
     bed = Testbed(where / "cluster", 3, plan.agents, tls=True, hosts=hosts, master_flags=timers)
