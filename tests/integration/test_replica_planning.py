@@ -156,6 +156,15 @@ def test_volumes_that_do_not_fit_fail_the_plan(bed, agents):
     up("5G", "-d")
 
 
+def test_a_new_primary_goes_where_it_fits_or_waits_without_a_home(bed, agents):
+    agents.set(room=200 * MB)
+    bed.up("shop", stack("1G", db=service("rows")), "-d")
+    until("the copy waits", lambda: "free disk space" in text(bed.cli("why", "shop-db", status=ANY)))
+    assert not volume(bed, "rows")
+    agents.set(agents["a3"], room=2048 * MB)
+    assert until("the volume is created", lambda: volume(bed, "rows"))["machine"] == "a3"
+
+
 def test_data_that_exceeds_the_size_fails_the_plan_until_it_is_deleted(bed, agents):
     bed.up("shop", stack(db=service("rows")), "-d")
     for megabytes, status in (72, 1), (50, 0):

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "scheduler/state/command.h"
+#include "scheduler/state/points/mirrors.h"
 #include "scheduler/state/points/rollback_data.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "stack_random.h"
@@ -134,6 +135,30 @@ static struct made random_rollback(struct draw *draw, const struct state *state,
                 .skipped_machines = {16, skipped ? (uint8_t *)(uintptr_t)skipped->uuid : NULL});
 }
 
+/* A step of the leader, or a report from another machine than the point's home. */
+static struct made mirror_command(struct draw *draw, const struct state *state, const struct point *point) {
+    Conclave__Points__Point p = CONCLAVE__POINTS__POINT__INIT, *list = &p;
+    Conclave__Log__MirrorFailure failure = CONCLAVE__LOG__MIRROR_FAILURE__INIT, *failures = &failure;
+    const struct agent *agent = state_agent_next(state, below(draw, 3));
+    const uint32_t kind = below(draw, 8);
+    if (!agent) return MAKE(point_mirror, .point = point->id, .what = MIRROR_STEP(ADD));
+    if (kind < 4)
+        return MAKE(point_mirror, .point = point->id, .what = 1 + kind,
+                    .machine = {16, (uint8_t *)(uintptr_t)agent->uuid});
+    p.id = failure.point = point->id;
+    p.kind = point->kind;
+    p.cause = point->cause;
+    p.role = point->role;
+    p.volume = point->name;
+    p.mark = (ProtobufCBinaryData){16, (uint8_t *)(uintptr_t)point->mark};
+    p.damaged = below(draw, 8) == 0;
+    p.has_mark = p.has_damaged = true;
+    failure.error = (char *)"no space";
+    return MAKE(point_inventory, .agent = agent->number, .registered = agent->registered, .found = &list,
+                .n_found = kind < 6, .absent = &p.id, .n_absent = kind == 6, .leaving = &p.id, .n_leaving = kind == 7,
+                .staying = &p.id, .n_staying = kind == 5, .failures = &failures, .n_failures = kind == 7);
+}
+
 static struct made volume_command(struct draw *draw, const struct state *state, const struct volume *v) {
     uint64_t number = v->number;
     uint32_t kind = below(draw, 12);
@@ -164,5 +189,6 @@ struct made point_random(struct draw *draw, const struct state *state) {
     if (kind < 5 && stack) return random_rollback(draw, state, stack);
     if (kind < 13 && volume) return volume_command(draw, state, volume);
     if (kind < 21 && job) return random_step(draw, state, job);
+    if (kind > 59 && point && state_keeps_mirrors(state)) return mirror_command(draw, state, point);
     return kind % 2 ? volume_random(draw, state) : stack_file_random(draw, state);
 }

@@ -52,11 +52,28 @@ static void a_role_makes_space_with_its_own_points(void **state) {
     assert_true(point_yields_to(&superseded, DISK_FOR_SNAPSHOT));
 }
 
+static void a_duplicate_yields_to_everything_but_another_mirror(void **state) {
+    const struct point_facts duplicate = {.is_duplicate = true, .is_manual = true, .is_young = true};
+    (void)state;
+    for (enum disk_purpose purpose = DISK_FOR_OTHER; purpose <= DISK_FOR_TASK; purpose++)
+        assert_true(point_yields_to(&duplicate, purpose) == (purpose != DISK_FOR_OTHER));
+}
+
+static void the_role_that_causes_a_shortage_loses_its_only_copies_first(void **state) {
+    const struct point_facts own_trash = {.is_of_role = true, .is_young = true}, other_manual = {.is_manual = true};
+    const struct point_facts other_superseded = {.is_scheduled = true, .has_successor = true};
+    (void)state;
+    assert_true(point_eviction_order(&other_superseded) < point_eviction_order(&own_trash));
+    assert_true(point_eviction_order(&own_trash) < point_eviction_order(&other_manual));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_task_displaces_a_manual_snapshot_or_the_data_of_another_role),
         cmocka_unit_test(a_restore_or_a_snapshot_never_displaces_a_young_only_copy),
         cmocka_unit_test(a_role_makes_space_with_its_own_points),
+        cmocka_unit_test(a_duplicate_yields_to_everything_but_another_mirror),
+        cmocka_unit_test(the_role_that_causes_a_shortage_loses_its_only_copies_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

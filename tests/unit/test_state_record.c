@@ -184,6 +184,16 @@ static void backup_fields_set(struct state *state) {
     volume->recovered = version->repeats = point->pinned = true;
     point->held_until_ms = point->volume_backup = item->inherits = volume->inherited_backup = volume->inherited_at = 1;
     text_set(&point->label, "year-end");
+    struct mirror *mirror = record_put(state, RECORD_MIRROR, ++state->mirror_last);
+    struct evicted_point *evicted = record_put(state, RECORD_EVICTED_POINT, ++state->evicted_point_last);
+    point->leaving = true;
+    mirror->point = evicted->id = evicted->evicted_ms = mirror->phase = evicted->kind = 1;
+    mirror->home[0] = point->moved_from[0] = 1;
+    text_set(&mirror->machine, "a2");
+    text_set(&mirror->error, "The disk is full");
+    text_set(&evicted->role, "shop");
+    text_set(&evicted->name, "rows");
+    text_set(&evicted->machine, "a1");
 }
 
 static void stocks_meet(unsigned met[][FIELDS_MAX], struct draw *draw) {

@@ -78,6 +78,7 @@ Fault injection and fuzzing:
                                 flushes           fsync after a reconnect and a resize on Linux 6.12
                                 reshape           growth without the secondary, its move, and a slow conversion
                                 undo              snapshots, restores and the trash, with failovers
+                                mirrors           restore points that outlive the machine of the primary
                                 backup            restoring a replicated volume from an off-site backup
                                 stored_replicas   replicas and restore points that a release has written
                                 slow_link         commit latency during a resync at 100 Mbit/s

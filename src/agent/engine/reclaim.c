@@ -85,6 +85,7 @@ struct step { /* the situation at one moment */
 };
 
 static const struct point_demand emergency = {.emergency = true}, no_role = {.purpose = DISK_FOR_TASK};
+static const struct point_demand writes = {.of_writes = true, .purpose = DISK_FOR_TASK};
 
 static void on_step(uv_timer_t *timer);
 
@@ -145,7 +146,7 @@ static bool margin_serve(struct reclaim *r, const struct step *s) {
     struct shortfall target = {.partial = true, .sandbox_age_ms = SETTLE_MS};
     target.bytes = r->filling ? MAX(s->room.reserve, s->room.bytes + s->room.floor / 2) : 0;
     r->filling = false;
-    if (s->room.bytes < s->room.reserve) target.points = s->room.bytes < s->room.floor ? &emergency : &no_role;
+    if (s->room.bytes < s->room.reserve) target.points = s->room.bytes < s->room.floor ? &emergency : &writes;
     if (free_up_to(r, s, target)) return true;
     target.points = NULL;
     target.bytes = s->room.reserve;

@@ -49,7 +49,6 @@ struct reclaimable {
     bool shrinking;
     unsigned shrink_failures;
     uint64_t shrink_paused_until_ms;
-    uint64_t cached_bytes; /* all but the restore points, as last measured */
     uv_work_t work;
     bool measuring; /* while true, the worker thread owns the fields below */
     struct measured_sandbox *sandboxes;
@@ -150,7 +149,8 @@ bool reclaimable_has_points(const struct reclaimable *r, uint64_t bytes) {
 }
 
 void reclaimable_recount(struct reclaimable *r) {
-    r->options.store->reclaimable_bytes = r->cached_bytes + points_bytes(r, &(struct point_demand){.emergency = true});
+    struct store *store = r->options.store;
+    store->reclaimable_bytes = store->cached_bytes + points_bytes(r, &(struct point_demand){.emergency = true});
 }
 
 static void sizes_store(struct reclaimable *r) {
@@ -163,7 +163,7 @@ static void sizes_store(struct reclaimable *r) {
         }
         total += k->bytes;
     }
-    r->cached_bytes = total;
+    r->options.store->cached_bytes = total;
     reclaimable_recount(r);
 }
 

@@ -54,6 +54,7 @@ struct store {
     struct fence fence;
     struct witness witness;
     struct journal *journal;
+    uint64_t cached_bytes;      /* the part of the next one that is not restore points, as last measured */
     uint64_t reclaimable_bytes; /* cached data that the agent deletes on demand (engine/reclaim.h) */
 };
 

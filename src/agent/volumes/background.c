@@ -20,6 +20,7 @@
 #define SLICE_MAX_US    1000000 /* A longer one was stopped, and must not put off the next for hours. */
 #define PAUSE_FACTOR    25      /* measuring pauses so many times as long as it has worked */
 #define DELETE_AGAIN_MS 60000
+#define GROWTH_DECAY    16 /* Each measurement forgets this part of the growth. */
 
 struct background {
     struct volumes *owner;
@@ -65,7 +66,10 @@ static void walk_end(struct background *c) {
 /* A change of less than a hundredth is not worth a report. */
 static void size_take(struct volume *volume, uint64_t bytes) {
     uint64_t change = bytes > volume->bytes ? bytes - volume->bytes : volume->bytes - bytes;
-    if (!volume->measured || change > volume->bytes / 100) volume->bytes = bytes;
+    const bool is_news = !volume->measured || change > volume->bytes / 100;
+    volume->growth -= volume->growth / GROWTH_DECAY;
+    if (is_news && bytes > volume->bytes && volume->writers) volume->growth += change;
+    if (is_news) volume->bytes = bytes;
     volume->measured = true;
     volume->measure_ms = clock_mono_ms() + MEASURE_MS;
 }

@@ -12,6 +12,7 @@
 
 #include "agent/common/preparer.h"
 #include "agent/shim/shim.h"
+#include "agent/volumes/trash_watch.h"
 #include "agent/volumes/volumes_private.h"
 #include "agent/volumes/writers.h"
 #include "base/log.h"
@@ -185,6 +186,11 @@ static bool wait_reason(const struct volume_claim *claim, char *ret, size_t size
         return true;
     }
     for (const struct claim_item *mine = claim->items; mine < claim->items + claim->n; mine++) {
+        if (mine->writes && trash_watch_delays(mine->volume)) {
+            (void)snprintf(ret, size, "Waiting for the earlier data of the volume %.80s to move to another machine",
+                           mine->volume->name);
+            return true;
+        }
         for (const struct queue *at = all->next; mine->writer && at != all; at = at->next) {
             const struct volume_claim *other = QUEUE_ENTRY(at, struct volume_claim, in_all);
             if (other->waits || !writes_as(other, claim, mine)) continue;
@@ -330,6 +336,7 @@ static void claim_refresh(const struct volume_claim *claim) {
 void volumes_task_up(struct instance *task) {
     if (!task->claim) return;
     claim_refresh(task->claim);
+    trash_watch_run(task->claim->owner->trash_watch);
     volumes_report(task->claim->owner);
 }
 
@@ -337,6 +344,8 @@ void volumes_task_ended(struct instance *task) {
     if (!task->claim) return;
     struct volumes *v = task->claim->owner;
     claim_refresh(task->claim);
+    for (const struct claim_item *item = task->claim->items; item < task->claim->items + task->claim->n; item++)
+        if (item->writes) trash_watch_output(item->volume, task);
     claim_free(task->claim);
     claims_grant(v);
     replicas_wake(v->replicas);

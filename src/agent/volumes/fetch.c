@@ -72,8 +72,10 @@ static void on_ended(void *ctx, enum copier_status status, const char *why) {
 
 struct fetch *fetch_start(struct volume *volume, const Conclave__Link__VolumeOrder *order) {
     static const struct receiver_events events = {target_check, stage, unstage, on_progress, on_ended};
-    const struct receiver_source source = {
-        .address = order->source, .certificate = order->source_certificate, .token = order->token.data};
+    const struct receiver_source source = {.address = order->source,
+                                           .certificate = order->source_certificate,
+                                           .token = order->token.data,
+                                           .purpose = DISK_FOR_NEW_DATA};
     struct fetch *f = malloc(sizeof *f);
     if (!f) return NULL;
     *f = (struct fetch){volume, receiver_start(volume, &source, &events, volume)};

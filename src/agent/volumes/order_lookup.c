@@ -17,12 +17,25 @@ const struct order *order_of_token(const struct volumes *v, const uint8_t token[
     return found;
 }
 
+static const Conclave__PointLink__Source *source_find(Conclave__PointLink__Source *const *sources, size_t count,
+                                                      uint64_t id) {
+    for (size_t i = 0; i < count; i++)
+        if (sources[i]->point == id) return sources[i];
+    return NULL;
+}
+
 bool order_grants_point(const struct volumes *v, const uint8_t token[16], uint64_t id) {
     const Conclave__PointLink__Orders *orders = v->points->orders;
-    for (size_t i = 0; orders && i < orders->n_sources; i++)
-        if (orders->sources[i]->point == id && CRYPTO_memcmp(orders->sources[i]->token.data, token, 16) == 0)
-            return true;
-    return false;
+    if (!orders) return false;
+    const Conclave__PointLink__Source *source = source_find(orders->sources, orders->n_sources, id);
+    if (!source) source = source_find(orders->mirror_sources, orders->n_mirror_sources, id);
+    return source && CRYPTO_memcmp(source->token.data, token, 16) == 0;
+}
+
+bool order_mirrors_point(const struct volumes *v, uint64_t id) {
+    const Conclave__PointLink__Orders *orders = v->points->orders;
+    return orders && source_find(orders->mirror_sources, orders->n_mirror_sources, id) &&
+           !source_find(orders->sources, orders->n_sources, id);
 }
 
 struct volume_precondition order_precondition(const struct order *o) {

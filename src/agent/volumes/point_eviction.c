@@ -16,6 +16,7 @@
 
 #define PROTECTION_MS (UINT64_C(24) * 3600 * 1000)
 #define NAMED_MAX     2 /* in an error message, which has little room */
+#define GROWTH_MIN    (1u << 20)
 #define INODES_FULL   64
 #define SPARE_SHARE   4 /* Spares take at most this part of the space that would be free without them. */
 
@@ -35,6 +36,13 @@ static bool is_spare(const struct points *p, const Conclave__Points__Point *m) {
     return false;
 }
 
+/* Without a leader, the agent would not learn that the other machine has lost the point. */
+static bool is_duplicate(const struct points *p, const Conclave__Points__Point *m) {
+    for (size_t i = 0; p->orders_current && i < p->orders->n_duplicates; i++)
+        if (p->orders->duplicates[i] == m->id) return true;
+    return false;
+}
+
 static bool has_successor(const struct points *p, const struct stored_point *point) {
     for (const struct stored_point *later = point; (later = points_neighbor(p, later, true)) != NULL;)
         if (later->metadata->cause == point->metadata->cause && !later->metadata->damaged) return true;
@@ -50,12 +58,27 @@ static bool is_being_captured(const struct volumes *v, const Conclave__Points__P
     return false;
 }
 
+/* Returns the role of the volume that has grown most recently, or "". */
+static const char *growing_role(const struct volumes *v) {
+    const struct volume *fastest = NULL;
+    for (size_t i = 0; i < v->n; i++)
+        if (v->table[i]->growth > (fastest ? fastest->growth : GROWTH_MIN)) fastest = v->table[i];
+    return fastest ? fastest->role : "";
+}
+
+/* Tasks that write do not ask for space, so their shortage is blamed on the role whose volume is growing. */
+static bool causes(const struct volumes *v, const struct point_demand *demand, const char *role) {
+    if (demand->emergency || demand->of_writes) return !strcmp(v->points->growing_role, role);
+    return demand->is_of_role && demand->is_of_role(demand->ctx, role);
+}
+
 /* A point from the future is young, because a wrong clock must not expose it. */
 static struct point_facts facts_of(const struct volumes *v, const struct stored_point *point,
                                    const struct point_demand *demand) {
     const Conclave__Points__Point *m = point->metadata;
     struct point_facts facts = {.is_young = m->wall_ms + PROTECTION_MS > clock_wall_ms(),
-                                .is_of_role = demand->is_of_role && demand->is_of_role(demand->ctx, m->role)};
+                                .is_of_role = causes(v, demand, m->role)};
+    facts.is_duplicate = is_duplicate(v->points, m);
     if (m->kind != CONCLAVE__POINTS__KIND__SNAPSHOT) return facts;
     facts.is_manual = m->cause == CONCLAVE__POINTS__CAUSE__MANUAL;
     facts.is_scheduled = m->cause == CONCLAVE__POINTS__CAUSE__SCHEDULE;
@@ -71,6 +94,7 @@ static struct point_facts facts_of(const struct volumes *v, const struct stored_
 static bool is_evictable(const struct volumes *v, const struct stored_point *point, const struct point_demand *demand) {
     struct stored_point unmeasured = *point;
     unmeasured.pins -= point == v->points->measuring; /* A measurement can be stopped. */
+    unmeasured.pins -= point->weak_pins;
     if (points_is_in_use(v, &unmeasured)) return false;
     if (demand->emergency) return true;
     if (!v->points->orders && (!v->level || v->level >= POINTS_LEVEL)) return false;
@@ -103,7 +127,7 @@ static bool is_on_full_disk(const struct volumes *v, const struct stored_point *
     return room.bytes < room.floor || (room.total_inodes && room.inodes < INODES_FULL);
 }
 
-/* Within a rank, the role that needs the space gives it first, beginning with its oldest point. */
+/* Among equal points, the oldest goes first. */
 static struct stored_point *victim_find(const struct volumes *v, const struct point_demand *demand, bool work_disk) {
     const struct points *p = v->points;
     struct stored_point *victim = NULL;
@@ -113,7 +137,7 @@ static struct stored_point *victim_find(const struct volumes *v, const struct po
         if (point->on_work_disk != work_disk || !is_evictable(v, point, demand)) continue;
         if (!work_disk && !is_on_full_disk(v, point)) continue;
         const struct point_facts facts = facts_of(v, point, demand);
-        const unsigned order = 2 * point_rank(&facts) + !facts.is_of_role;
+        const unsigned order = point_eviction_order(&facts);
         if (victim && order > victim_order) continue;
         if (victim && order == victim_order && point->metadata->wall_ms >= victim->metadata->wall_ms) continue;
         victim = point;
@@ -129,6 +153,7 @@ static bool victim_evict(struct volumes *v, struct stored_point *point) {
     if (!background_is_deleting(v->background)) {
         uint64_t id = point->metadata->id;
         if (point == p->measuring) point_sizes_stop(v);
+        senders_cut_mirrors(v, point);
         if (points_delete(v, point, NULL) != 0) return false;
         log_event(LOG_WARN, "point_evicted", "point=" POINT_NAME_FORMAT " deleted to free disk space", id);
         p->evicted[p->evicted_total++ % POINTS_EVICTED_MAX] = id;
@@ -141,6 +166,19 @@ static bool victim_evict(struct volumes *v, struct stored_point *point) {
 
 static bool evict(struct volumes *v, const struct point_demand *demand) {
     return victim_evict(v, victim_find(v, demand, true));
+}
+
+bool point_evict(struct volumes *v, struct stored_point *point) {
+    return is_evictable(v, point, &(struct point_demand){.emergency = true}) && victim_evict(v, point);
+}
+
+/* Points of a lower rank go first, and make a move unnecessary for now. */
+struct stored_point *point_eviction_next(const struct volumes *v) {
+    const struct point_demand demand = {.emergency = true};
+    struct stored_point *point = victim_find(v, &demand, true);
+    if (!point) return NULL;
+    const struct point_facts facts = facts_of(v, point, &demand);
+    return point_rank(&facts) >= RANK_ONLY_COPY ? point : NULL;
 }
 
 static bool is_busy(struct volumes *v) {
@@ -195,6 +233,7 @@ static void spares_trim(struct volumes *v) {
 
 void point_eviction_run(struct volumes *v) {
     char notice[DISK_NOTICE_BYTES] = "";
+    (void)snprintf(v->points->growing_role, sizeof v->points->growing_role, "%s", growing_role(v));
     (void)victim_evict(v, victim_find(v, &(struct point_demand){.emergency = true}, false));
     spares_trim(v);
     notice_write(v, notice);

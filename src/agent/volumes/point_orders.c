@@ -2,6 +2,7 @@
  * Takes the leader's orders for restore points. They outlast the link, so that a change of leader restarts no work. */
 #include <stdlib.h>
 
+#include "agent/volumes/mirrors.h"
 #include "agent/volumes/points_private.h"
 #include "agent/volumes/restore.h"
 #include "agent/volumes/snapshots.h"
@@ -23,6 +24,13 @@ static bool orders_valid(const Conclave__PointLink__Orders *orders) {
         if (orders->removals[i]->mark.len != 16) return false;
     for (size_t i = 0; i < orders->n_sources; i++)
         if (orders->sources[i]->token.len != 16) return false;
+    for (size_t i = 0; i < orders->n_mirror_sources; i++)
+        if (orders->mirror_sources[i]->token.len != 16) return false;
+    for (size_t i = 0; i < orders->n_mirrors; i++) {
+        const Conclave__Points__Point *p = orders->mirrors[i]->point;
+        if (!point_id_valid(p->id) || !role_valid(p->role) || !volume_name_valid(p->volume)) return false;
+        if (orders->mirrors[i]->token.len != 16) return false;
+    }
     for (size_t i = 0; i < orders->n_snapshots; i++) {
         const Conclave__PointLink__SnapshotOrder *o = orders->snapshots[i];
         for (size_t k = 0; k < o->n_items; k++)
@@ -49,6 +57,7 @@ void point_orders_run(struct volumes *v) {
     if (v->closing) return;
     deletions_run(v);
     restores_run(v);
+    mirrors_run(v->points->mirrors);
     point_sizes_run(v);
 }
 

@@ -3,16 +3,24 @@
 
 enum point_rank point_rank(const struct point_facts *point) {
     if (point->is_spare) return RANK_SPARE;
+    if (point->is_duplicate) return RANK_DUPLICATE;
     if (point->awaits_upload) return point->is_young ? RANK_RECENT : RANK_ONLY_COPY;
     if (point->is_scheduled) return point->has_successor ? RANK_SUPERSEDED : RANK_ONLY_COPY;
     if (point->is_manual || (point->is_deployment && point->has_successor)) return RANK_ONLY_COPY;
     return point->is_young ? RANK_RECENT : RANK_ONLY_COPY;
 }
 
+unsigned point_eviction_order(const struct point_facts *point) {
+    const enum point_rank rank = point_rank(point);
+    if (rank < RANK_ONLY_COPY) return 2 * rank + !point->is_of_role;
+    return 2 * (RANK_ONLY_COPY + !point->is_of_role) + (rank == RANK_RECENT);
+}
+
 bool point_yields_to(const struct point_facts *point, enum disk_purpose purpose) {
     const enum point_rank rank = point_rank(point);
     const bool is_own = point->is_of_role && !point->is_manual && !point->awaits_upload;
     if (rank == RANK_SPARE) return true;
+    if (rank == RANK_DUPLICATE) return purpose != DISK_FOR_OTHER; /* Mirrors would displace each other forever. */
     switch (purpose) {
     case DISK_FOR_OTHER:
         return false;

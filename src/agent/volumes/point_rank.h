@@ -10,13 +10,14 @@
 
 enum point_rank {
     RANK_SPARE,      /* the leader has marked it, because a backup has the same data */
+    RANK_DUPLICATE,  /* likewise, because it is a mirror of a point on another machine */
     RANK_SUPERSEDED, /* a scheduled snapshot that has a newer one */
     RANK_ONLY_COPY,
     RANK_RECENT, /* an only copy that a user or an upload probably still needs */
 };
 
 struct point_facts {
-    bool is_spare;
+    bool is_spare, is_duplicate;
     bool is_manual, is_scheduled, is_deployment; /* all false: it is the trash, replaced data or an export */
     bool has_successor;                          /* its volume has a newer snapshot with the same cause */
     bool awaits_upload;
@@ -27,6 +28,8 @@ struct point_facts {
 };
 
 enum point_rank point_rank(const struct point_facts *point);
+/* Lower goes first. The role that causes a shortage gives up all of its only copies before another role gives one. */
+unsigned point_eviction_order(const struct point_facts *point);
 /* Unless the disk is full, when every point yields. */
 bool point_yields_to(const struct point_facts *point, enum disk_purpose purpose);
 

@@ -4,6 +4,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "agent/volumes/mirrors.h"
+#include "agent/volumes/point_space.h"
 #include "agent/volumes/points_private.h"
 #include "agent/volumes/restore.h"
 #include "agent/volumes/snapshot_job.h"
@@ -32,10 +34,15 @@ static void points_list(const struct points *p, Conclave__PointLink__Report *rep
 }
 
 /* An error may quote a file name, which need not be UTF-8. */
-static void job_add(Conclave__PointLink__Report *report, Conclave__PointLink__Progress *job, struct arena *arena) {
-    if (job->error) job->error = arena_strndup(arena, job->error, strnlen(job->error, ERROR_BYTES_MAX));
-    for (char *at = job->error; at && *at; at++)
+static char *error_copy(const char *error, struct arena *arena) {
+    char *copy = error ? arena_strndup(arena, error, strnlen(error, ERROR_BYTES_MAX)) : NULL;
+    for (char *at = copy; at && *at; at++)
         if (*at < ' ' || *at > '~') *at = '?';
+    return copy;
+}
+
+static void job_add(Conclave__PointLink__Report *report, Conclave__PointLink__Progress *job, struct arena *arena) {
+    job->error = error_copy(job->error, arena);
     report->jobs[report->n_jobs++] = arena_message(arena, sizeof *job, job);
 }
 
@@ -68,6 +75,17 @@ static void jobs_list(struct volumes *v, Conclave__PointLink__Report *report, st
     }
 }
 
+static void mirrors_list(const struct points *p, Conclave__PointLink__Report *report, struct arena *arena) {
+    const size_t count = p->orders_current ? MIN(p->orders->n_mirrors, (size_t)LISTED_MAX) : 0;
+    report->mirrors = arena_alloc(arena, count * sizeof *report->mirrors);
+    for (size_t i = 0; report->mirrors && i < count; i++) {
+        Conclave__PointLink__MirrorProgress progress = CONCLAVE__POINT_LINK__MIRROR_PROGRESS__INIT;
+        progress.point = p->orders->mirrors[i]->point->id;
+        progress.error = error_copy(mirrors_error(p->mirrors, p->orders->mirrors[i]), arena);
+        report->mirrors[report->n_mirrors++] = arena_message(arena, sizeof progress, &progress);
+    }
+}
+
 static bool report_send(struct volumes *v, const Conclave__PointLink__Report *report) {
     struct buf packed;
     buf_init(&packed, REPORT_BYTES_MAX);
@@ -90,6 +108,8 @@ bool points_report(struct volumes *v) {
     report.points = arena_alloc(&arena, p->count * sizeof *report.points);
     if (report.points) points_list(p, &report);
     jobs_list(v, &report, &arena);
+    if (v->level >= MIRRORS_LEVEL) point_space_describe(v, &arena, &report);
+    mirrors_list(p, &report, &arena);
     report.evicted = p->evicted;
     report.n_evicted = MIN(p->evicted_total, (size_t)POINTS_EVICTED_MAX);
     report.has_reflinks = true;

@@ -12,6 +12,7 @@
 #include "agent/common/disk_room.h"
 #include "agent/volumes/disk/directories.h"
 #include "agent/volumes/disk/replica_place.h"
+#include "agent/volumes/mirrors.h"
 #include "agent/volumes/points_private.h"
 #include "agent/volumes/restore.h"
 #include "base/check.h"
@@ -135,6 +136,8 @@ static int point_load(struct volumes *v, int entry_fd, const char *path, uint64_
     (void)snprintf(point->path, sizeof point->path, "%s", path);
     point->is_image = !dir_has(entry_fd, POINT_DATA);
     point->on_work_disk = disk_is_same(entry_fd, v->options.store->work_fd);
+    point->is_sealed = dir_has(entry_fd, POINT_MANIFEST);
+    point->loaded_ms = clock_mono_ms();
     point->measured = point->metadata->has_bytes;
     point->seen = true;
     return 0;
@@ -320,6 +323,7 @@ void points_free(struct points *p) {
         point_free(p->table[i]);
     if (p->order_arena) arena_done(p->order_arena);
     free(p->order_arena);
+    mirrors_free(p->mirrors);
     free(p->table);
     free(p);
 }

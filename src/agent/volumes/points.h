@@ -13,10 +13,13 @@ struct stored_point { /* valid until the event loop continues, or for as long as
     Conclave__Points__Point *metadata;
     char path[VOLUME_PATH_BYTES]; /* of its entry, relative to the work directory */
     bool is_image;
-    bool on_work_disk; /* it is on the work directory's file system */
-    bool measured;     /* its sizes are up to date */
-    bool seen;         /* by the current scan */
-    unsigned pins;     /* readers; a pinned point is neither deleted nor evicted */
+    bool on_work_disk;  /* it is on the work directory's file system */
+    bool measured;      /* its sizes are up to date */
+    bool seen;          /* by the current scan */
+    unsigned pins;      /* readers; a pinned point is neither deleted nor evicted */
+    unsigned weak_pins; /* those of the pins that send a mirror, which an eviction interrupts */
+    bool is_sealed;     /* its entry has a manifest, so it was copied and not renamed */
+    uint64_t loaded_ms;
     struct arena arena;
 };
 

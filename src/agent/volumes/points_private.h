@@ -7,6 +7,7 @@
 #include "agent/volumes/volumes_private.h"
 
 #define POINTS_LEVEL       5
+#define MIRRORS_LEVEL      6
 #define POINTS_EVICTED_MAX 256
 
 struct points {
@@ -20,6 +21,8 @@ struct points {
     bool orders_current;                       /* they are from the current link */
     struct hash128 reported;
     struct queue restores;
+    struct mirrors *mirrors;
+    uint64_t mirror_bytes; /* as last reported */
 
     struct copier *measurer;
     struct stored_point *measuring; /* pinned while `measurer` runs */
@@ -27,6 +30,7 @@ struct points {
 
     uint64_t evicted[POINTS_EVICTED_MAX]; /* a ring */
     size_t evicted_total;
+    char growing_role[ID_BYTES_MAX + 1];
     bool evicting;        /* the files of an evicted point are being deleted */
     uint64_t notice_hash; /* of the text that names the protected points */
 };
@@ -66,6 +70,10 @@ void trash_describe_replica(void *ctx, const struct replica_view *view, bool ima
 
 void point_sizes_run(struct volumes *v);
 void point_sizes_stop(struct volumes *v);
+/* Starts to delete the point for its space, unless it is in use. */
+bool point_evict(struct volumes *v, struct stored_point *point);
+/* Returns the only copy that running tasks would displace first, unless there are other points to evict; or NULL. */
+struct stored_point *point_eviction_next(const struct volumes *v);
 /* Watches the file systems that the reclaimer does not, and updates the list of protected points for error messages. */
 void point_eviction_run(struct volumes *v);
 

@@ -29,7 +29,7 @@ struct receiver {
     const struct receiver_events *events;
     void *ctx;
     char source[ADDRESS_TEXT_MAX], target[64], token[33];
-    bool restores;            /* it receives a restore point */
+    enum disk_purpose purpose;
     struct tls_expect expect; /* role TLS_NOBODY: the source has no TLS */
     bool bad_certificate;
     struct http_client *client;
@@ -98,7 +98,7 @@ static int unpacker_start(struct receiver *r, struct err *err) {
     const struct volumes_options *o = &r->owner->options;
     int fd = r->events->stage(r->ctx, err);
     if (fd < 0) return fd;
-    const struct disk_requester requester = {r->volume->role, r->restores ? DISK_FOR_RESTORE : DISK_FOR_NEW_DATA};
+    const struct disk_requester requester = {r->volume->role, r->purpose};
     int rc = copier_start(o->loop, o->store->work_fd, requester, COPIER_UNPACK, fd, &events, r, &r->copier, err);
     (void)close(fd);
     return rc;
@@ -192,7 +192,7 @@ struct receiver *receiver_start(struct volume *volume, const struct receiver_sou
                            .give_up_ms = source->give_up_ms,
                            .heard_ms = clock_mono_ms()};
     (void)snprintf(r->source, sizeof r->source, "%s", source->address);
-    r->restores = source->point != 0;
+    r->purpose = source->purpose;
     if (source->point)
         (void)snprintf(r->target, sizeof r->target, VOLUME_STREAM_PATH "?point=" POINT_NAME_FORMAT, source->point);
     hex16_text(source->token, r->token);

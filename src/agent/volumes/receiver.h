@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Downloads a directory tree from another agent, for a move or a restore. It retries until the tree has arrived, or
- * until another attempt would not help. Each attempt begins with an empty directory. */
+ * Downloads a directory tree from another agent, for a move, a restore or a mirror. It retries until the tree has
+ * arrived, or until another attempt would not help. Each attempt begins with an empty directory. */
 #ifndef CONCLAVE_AGENT_VOLUMES_RECEIVER_H
 #define CONCLAVE_AGENT_VOLUMES_RECEIVER_H
 
+#include "agent/common/disk_room.h"
 #include "agent/volumes/copier/protocol.h"
 #include "agent/volumes/volumes_private.h"
 
@@ -11,12 +12,16 @@
 #define STREAM_GONE    410
 #define STREAM_DAMAGED 422
 
+#define SOURCE_SILENCE_MS   30000
+#define VERIFY_BYTES_PER_MS 5000 /* on a slow disk */
+
 struct receiver;
 
 struct receiver_source {
     const char *address, *certificate; /* the latter may be NULL */
     const uint8_t *token;
-    uint64_t point;      /* 0: the token's volume */
+    uint64_t point; /* 0: the token's volume */
+    enum disk_purpose purpose;
     uint64_t verify_ms;  /* how long the source may take to verify the data before it responds */
     uint64_t give_up_ms; /* without a response; 0: never */
 };

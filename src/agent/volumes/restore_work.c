@@ -14,9 +14,7 @@
 
 #define FAILURE(name) CONCLAVE__POINT_LINK__PROGRESS__FAILURE__##name
 
-#define RETRY_MS            2000
-#define SOURCE_SILENCE_MS   30000
-#define VERIFY_BYTES_PER_MS 5000 /* on a slow disk */
+#define RETRY_MS 2000
 
 void restore_step_done(struct restore *r) {
     r->progress.state = CONCLAVE__POINT_LINK__PROGRESS__STATE__DONE;
@@ -115,6 +113,8 @@ static void action_succeeded(struct restore *r, struct err *err) {
     case RESTORE_STAGE:
     case RESTORE_ADMIT:
         (void)scratch_commit(r, err);
+        break;
+    case RESTORE_SEAL:
         break;
     case RESTORE_FIT:
         r->fits = true;
@@ -217,6 +217,7 @@ static int peer_download_start(struct restore *r, struct err *err) {
                                            .certificate = r->order->source_certificate,
                                            .token = r->order->token.data,
                                            .point = r->order->point,
+                                           .purpose = purpose_of(r),
                                            .verify_ms = r->order->bytes / VERIFY_BYTES_PER_MS,
                                            .give_up_ms = SOURCE_SILENCE_MS};
     r->receiver = receiver_start(r->volume, &source, &events, r);

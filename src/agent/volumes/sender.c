@@ -15,6 +15,8 @@
 #include "base/log.h"
 #include "wire/volume_stream.h"
 
+#define MIRROR_TRANSFERS_MAX 3 /* The rest of TRANSFERS_MAX is for users who are waiting. */
+
 struct sender {
     struct queue in_all;
     struct volumes *owner;
@@ -23,6 +25,7 @@ struct sender {
     struct http_exchange *x;
     struct copier *copier; /* NULL: it has ended */
     bool live, ordered, begun;
+    bool of_mirror;        /* it has a weak pin */
     bool of_side;          /* it reads the device of a replicated volume */
     uint8_t token[16];     /* of the order */
     struct slot_hold slot; /* without an order */
@@ -33,6 +36,7 @@ static void sender_free(struct sender *s) {
     queue_remove(&s->in_all);
     if (s->point) {
         s->point->pins--;
+        s->point->weak_pins -= s->of_mirror;
     } else {
         s->volume->refs--;
         s->volume->senders--;
@@ -177,6 +181,11 @@ void sender_start(struct volumes *v, struct volume *volume, struct http_exchange
 
 void sender_start_point(struct volumes *v, struct stored_point *point, struct http_exchange *x, const uint8_t *token) {
     struct err err = {0};
+    const bool of_mirror = token && order_mirrors_point(v, point->metadata->id);
+    if (of_mirror && v->transfers >= MIRROR_TRANSFERS_MAX) {
+        http_reply_format(x, 503, "%s has other volume transfers in progress", v->options.hostname);
+        return;
+    }
     int fd = points_entry_open(v, point, &err);
     if (fd < 0) {
         http_reply_format(x, STREAM_GONE, "%s cannot read the restore point: %s", v->options.hostname, err.text);
@@ -186,7 +195,17 @@ void sender_start_point(struct volumes *v, struct stored_point *point, struct ht
         sender_new(v, x, point->metadata->role, token, token ? COPIER_POINT_SEND : COPIER_POINT_SAVE, fd);
     if (!s) return;
     s->point = point;
+    s->of_mirror = of_mirror;
     point->pins++;
+    point->weak_pins += of_mirror;
+}
+
+void senders_cut_mirrors(struct volumes *v, const struct stored_point *point) {
+    for (struct queue *at = v->senders.next, *next; at != &v->senders; at = next) {
+        struct sender *s = QUEUE_ENTRY(at, struct sender, in_all);
+        next = at->next;
+        if (s->point == point && s->of_mirror) sender_cut(s);
+    }
 }
 
 static bool may_continue(const struct sender *s) {

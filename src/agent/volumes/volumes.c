@@ -3,8 +3,10 @@
 
 #include "agent/task/tenancy.h"
 #include "agent/volumes/disk/locks.h"
+#include "agent/volumes/mirrors.h"
 #include "agent/volumes/restore.h"
 #include "agent/volumes/snapshots.h"
+#include "agent/volumes/trash_watch.h"
 #include "agent/volumes/volumes_private.h"
 #include "base/clock.h"
 
@@ -104,6 +106,7 @@ static void on_tick(uv_timer_t *timer) {
     orders_run(v);
     point_orders_run(v);
     point_eviction_run(v);
+    trash_watch_run(v->trash_watch);
     loads_reap(v);
     snapshots_run(v);
     background_run(v->background);
@@ -116,8 +119,11 @@ struct volumes *volumes_open(const struct volumes_options *options) {
     v->options = *options;
     v->background = background_new(v);
     v->points = points_new(options->store->work_fd);
-    if (v->background && v->points) v->replicas = replicated_open(v);
+    if (v->points) v->points->mirrors = mirrors_new(v);
+    if (v->points) v->trash_watch = trash_watch_new(v);
+    if (v->background && v->trash_watch && v->points->mirrors) v->replicas = replicated_open(v);
     if (!v->replicas) {
+        trash_watch_close(v->trash_watch);
         if (v->background) background_free(v->background);
         points_free(v->points);
         free(v);
@@ -138,6 +144,8 @@ void volumes_close(struct volumes *v) {
     snapshot_orders_take(v, NULL, 0);
     background_close(v->background);
     (void)restores_take(v, NULL, 0, NULL);
+    mirrors_stop(v->points->mirrors);
+    trash_watch_close(v->trash_watch);
     point_sizes_stop(v);
     replicas_close(v->replicas);
     volumes_leader_lost(v);

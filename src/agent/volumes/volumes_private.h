@@ -39,6 +39,7 @@ struct volume {
     struct load *load;
     char *subpaths; /* owned; VolumeLayout.subpaths, or NULL */
     uint64_t bytes;
+    uint64_t growth;         /* of `bytes` in the last measurements, of which the earlier ones count less */
     bool capturing, pausing; /* a snapshot is being taken; and its writers are held (writers.h) */
     bool measured;
     bool uncounted;          /* only inside volumes_service_bytes */
@@ -74,6 +75,7 @@ struct volumes {
     struct background *background;
     struct replicas *replicas;
     struct points *points;
+    struct trash_watch *trash_watch;
     unsigned unfinished_restores; /* volumes with `restore_unfinished` */
     bool deletion_waits;          /* a discarded directory may exist */
     bool recovered;               /* all tasks of an earlier agent have their claims */
@@ -151,6 +153,8 @@ struct volume_precondition order_precondition(const struct order *o);
 const struct order *order_of_token(const struct volumes *v, const uint8_t token[16]);
 /* Whether the token lets its bearer read this restore point. */
 bool order_grants_point(const struct volumes *v, const uint8_t token[16], uint64_t id);
+/* Whether other agents are to fetch the point as a mirror, and no restore needs it. */
+bool order_mirrors_point(const struct volumes *v, uint64_t id);
 /* Whether a task that reads or `writes` must not take the volume, because it is being copied. */
 bool volume_in_transfer(const struct volumes *v, const struct volume *volume, bool writes);
 
@@ -160,6 +164,8 @@ void sender_start(struct volumes *v, struct volume *volume, struct http_exchange
 void sender_start_point(struct volumes *v, struct stored_point *point, struct http_exchange *x, const uint8_t *token);
 /* Cuts the streams whose orders have ended or whose data are elsewhere now, and all when the agent stops. */
 void senders_reap(struct volumes *v);
+/* Releases the point's weak pins. */
+void senders_cut_mirrors(struct volumes *v, const struct stored_point *point);
 
 struct fetch *fetch_start(struct volume *volume, const Conclave__Link__VolumeOrder *order);
 void fetch_stop(struct fetch *f);

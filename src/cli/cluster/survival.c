@@ -51,6 +51,18 @@ static void loss_print(const Conclave__Catalog__MachineLoss *loss) {
     }
 }
 
+static void lost_undos_print(const Conclave__Catalog__MachineLoss *loss) {
+    for (size_t i = 0; i < loss->n_lost_undos; i++) {
+        const Conclave__Catalog__LostUndo *undo = loss->lost_undos[i];
+        printf("%-8s %s", "note", loss->zone ? "zone " : "");
+        print_plain(loss->machine);
+        printf(": volume ");
+        print_plain(undo->volume);
+        printf(" would lose %u of its restore points, and with them an undo\n", undo->points);
+        line_print("           next: ", "see conclave volume history for the state of their mirrors");
+    }
+}
+
 static void losses_print(const Conclave__Catalog__Survival *survival, size_t fatal) {
     size_t harmless = 0, count = survival->n_machines;
     bool pulls = false;
@@ -67,6 +79,8 @@ static void losses_print(const Conclave__Catalog__Survival *survival, size_t fat
         if (harmless > 1) printf(" and %zu more", harmless - 1);
         printf(": nothing would be down\n");
     }
+    for (size_t i = 0; i < count; i++)
+        lost_undos_print(survival->machines[i]);
     if (fatal)
         printf("\nThe loss of %zu of %zu machines would need a repair or a command.\n", fatal, count);
     else if (count > 1)
@@ -80,6 +94,7 @@ static void zone_print(const Conclave__Catalog__MachineLoss *loss, const char *z
         loss_print(loss);
     else
         printf("%-8s zone %s: nothing would be down\n", "ok", zone);
+    lost_undos_print(loss);
     printf("\nThe zone has %u of the masters and %u of the agents. ", loss->zone_masters, loss->zone_agents);
     if (loss->survives)
         printf("The cluster survives its loss%s.\n", depends_on_pull(loss) ? IF_PULLED : "");

@@ -109,29 +109,37 @@ static const char *kept_cell(const void *row, char ret[CELL_BYTES]) {
     return point->has_held_until_wall_ms ? "held" : NULL;
 }
 
+static const char *mirrors_cell(const void *row, char ret[CELL_BYTES]) {
+    const PointRow *point = row;
+    size_t len = 0;
+    for (size_t i = 0; i < point->n_mirrors && len < CELL_BYTES; i++) {
+        const Conclave__PointApi__Mirror *mirror = point->mirrors[i];
+        len += (size_t)snprintf(ret + len, CELL_BYTES - len, "%s%s", i ? "," : "", mirror->machine);
+        if (len < CELL_BYTES && strcmp(mirror->state, "available") != 0)
+            len += (size_t)snprintf(ret + len, CELL_BYTES - len, " (%s)", mirror->state);
+    }
+    return len ? ret : NULL;
+}
+
 static const struct column columns[] = {
-    {"POINT", .field = "id"},
-    {"VOLUME", .field = "volume"},
-    {"TIME", .cell = time_cell},
-    {"KIND", .field = "kind"},
-    {"MACHINE", .cell = machine_cell},
-    {"REVISION", .cell = revision_cell},
-    {"CAUSE", .field = "cause"},
-    {"SIZE", .cell = size_cell},
-    {"ROLE", .field = "role"},
-    {"KEPT", .cell = kept_cell},
-    {0},
+    {"POINT", .field = "id"},    {"VOLUME", .field = "volume"},     {"TIME", .cell = time_cell},
+    {"KIND", .field = "kind"},   {"MACHINE", .cell = machine_cell}, {"REVISION", .cell = revision_cell},
+    {"CAUSE", .field = "cause"}, {"SIZE", .cell = size_cell},       {"ROLE", .field = "role"},
+    {"KEPT", .cell = kept_cell}, {"MIRRORS", .cell = mirrors_cell}, {0},
 };
 
-/* The last column appears only if it has a value. */
-static void history_print(const struct service_client *c, const PointList *list) {
-    struct column shown[ARRAY_SIZE(columns)];
+static bool is_empty(const struct column *column, const PointList *list) {
     char cell[CELL_BYTES];
-    bool has_kept = false;
-    memcpy(shown, columns, sizeof shown);
-    for (size_t i = 0; i < list->n_points && !has_kept; i++)
-        has_kept = kept_cell(list->points[i], cell) != NULL;
-    if (!has_kept) shown[ARRAY_SIZE(shown) - 2] = (struct column){0};
+    for (size_t i = 0; i < list->n_points; i++)
+        if (column->cell(list->points[i], cell)) return false;
+    return true;
+}
+
+/* The last two columns appear only if they have a value. */
+static void history_print(const struct service_client *c, const PointList *list) {
+    struct column shown[ARRAY_SIZE(columns)] = {0}, *end = shown;
+    for (size_t i = 0; i + 1 < ARRAY_SIZE(columns); i++)
+        if (i + 3 < ARRAY_SIZE(columns) || !is_empty(&columns[i], list)) *end++ = columns[i];
     list_print(c->o.output, shown, list->points, list->n_points, &list->base);
 }
 

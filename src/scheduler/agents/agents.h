@@ -22,6 +22,7 @@
 #include "scheduler/node/issuer.h"
 #include "scheduler/node/leader.h"
 #include "wire/health/agents.h"
+#include "scheduler/planner/volumes/volume_space.h"
 
 #define AGENTS_PING_MS    1000 /* in a small cluster; see pings.c */
 #define AGENTS_LISTED_MAX 16   /* agents whose alarms are listed one by one */
@@ -66,8 +67,9 @@ struct prepulls *agents_prepulls(struct agents *a);
 bool agents_keep_volumes(struct agents *a, const struct agent *agent);
 /* Whether the agent has reported that its file system can clone files, which keeps snapshot pauses short. */
 bool agents_have_reflinks(struct agents *a, const struct agent *agent);
-/* The disk space that new volumes may take on a connected agent, rounded down; 0 if it is not known. */
+/* The disk space that new volumes may take on a connected agent, rounded down; UINT64_MAX if it is not known. */
 uint64_t agents_free_bytes(const struct agents *a, const struct agent *agent);
+struct free_space agents_free_space(const struct agents *a); /* the same for the planner; `a` may be NULL */
 /* Appends the VolumeLayout.subpaths that the agent has reported for a volume, if any. */
 void agents_volume_layout(struct agents *a, const struct agent *agent, const char *role, const char *name,
                           struct buf *ret);

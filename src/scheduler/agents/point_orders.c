@@ -9,6 +9,7 @@
 #include "scheduler/planner/replica_verdict.h"
 #include "scheduler/state/backups/backup_lineage.h"
 #include "scheduler/state/backups/backup_status.h"
+#include "scheduler/state/points/mirrors.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/timeline.h"
 #include "services/spec/backup_test.h"
@@ -45,13 +46,24 @@ static ProtobufCBinaryData mark_of(const struct volume *volume) {
     return (ProtobufCBinaryData){sizeof volume->mark, (uint8_t *)(uintptr_t)volume->mark};
 }
 
+static void writers_add(const struct ordering *o, const char *writers, Conclave__Points__Origin *message) {
+    struct point_writer writer;
+    for (const char *at = writers; point_writer_next(&at, &writer);) {
+        Conclave__Points__Writer *entry =
+            ARENA_MESSAGE(o->arena, Conclave__Points__Writer, CONCLAVE__POINTS__WRITER__INIT);
+        if (!entry) break;
+        entry->service = arena_strndup(o->arena, writer.service, strlen(writer.service));
+        entry->index = writer.index;
+        APPEND(o, message, writers, entry);
+    }
+}
+
 /* Both `volume` and `job` may be NULL. */
 static Conclave__Points__Origin *origin_make(const struct ordering *o, const struct volume *volume,
                                              const struct volume_job *job) {
     Conclave__Points__Origin *message =
         ARENA_MESSAGE(o->arena, Conclave__Points__Origin, CONCLAVE__POINTS__ORIGIN__INIT);
     struct point_origin origin;
-    struct point_writer writer;
     if (!message || !volume) return message;
     volume_origin(o->state, volume, &origin);
     if (job && *job->stack) origin.stack = job->stack;
@@ -62,14 +74,7 @@ static Conclave__Points__Origin *origin_make(const struct ordering *o, const str
     message->has_ticket = message->ticket != 0;
     message->replicated_bytes = volume->size;
     message->has_replicated_bytes = volume_on_device(volume);
-    for (const char *at = origin.writers; point_writer_next(&at, &writer);) {
-        Conclave__Points__Writer *entry =
-            ARENA_MESSAGE(o->arena, Conclave__Points__Writer, CONCLAVE__POINTS__WRITER__INIT);
-        if (!entry) break;
-        entry->service = arena_strndup(o->arena, writer.service, strlen(writer.service));
-        entry->index = writer.index;
-        APPEND(o, message, writers, entry);
-    }
+    writers_add(o, origin.writers, message);
     return message;
 }
 
@@ -189,12 +194,12 @@ static ProtobufCBinaryData token_make(const struct ordering *o, uint64_t point) 
     return (ProtobufCBinaryData){TOKEN_BYTES, token};
 }
 
-static void source_add(const struct ordering *o, const struct point *point) {
+static Conclave__PointLink__Source *source_make(const struct ordering *o, const struct point *point) {
     Conclave__PointLink__Source *source = NEW(o, Source, SOURCE);
-    if (!source) return;
+    if (!source) return NULL;
     source->point = point->id;
     source->token = token_make(o, point->id);
-    APPEND(o, o->orders, sources, source);
+    return source;
 }
 
 static void restore_add(const struct ordering *o, const struct volume_job *job, uint32_t i) {
@@ -202,7 +207,7 @@ static void restore_add(const struct ordering *o, const struct volume_job *job, 
     const struct point *point = state_point(o->state, item->point);
     const struct agent *source = point ? point_agent(o->state, point) : NULL;
     const struct volume *v = volume_if_ready(o->state, job, item);
-    if (source && source == o->agent) source_add(o, point);
+    if (source && source == o->agent) APPEND(o, o->orders, sources, source_make(o, point));
     bool is_home = v && uuid_same(v->home, o->agent->uuid);
     if (!v || !(is_home || volume_has_side_on(v, o->agent))) return;
     bool is_backup = point && point_is_backup(point);
@@ -239,6 +244,67 @@ static void uploads_add(const struct ordering *o) {
             APPEND(o, o->orders, uploads, v->upload_point);
 }
 
+/* ---- mirrors ---- */
+
+static Conclave__Points__Point *metadata_make(const struct ordering *o, const struct point *p) {
+    Conclave__Points__Point *m = ARENA_MESSAGE(o->arena, Conclave__Points__Point, CONCLAVE__POINTS__POINT__INIT);
+    if (!m) return NULL;
+    m->id = p->id;
+    m->kind = (Conclave__Points__Kind)p->kind;
+    m->cause = (Conclave__Points__Cause)p->cause;
+    m->role = p->role;
+    m->volume = p->name;
+    m->has_mark = uuid_is_set(p->mark);
+    m->mark = (ProtobufCBinaryData){sizeof p->mark, (uint8_t *)(uintptr_t)p->mark};
+    m->wall_ms = p->wall_ms;
+    m->has_bytes = m->has_own_bytes = m->has_pause_us = m->has_job = true;
+    m->bytes = m->own_bytes = p->bytes;
+    m->pause_us = p->pause_us;
+    m->job = p->job;
+    m->origin = p->has_origin ? origin_make(o, NULL, NULL) : NULL;
+    if (!m->origin) return m;
+    m->origin->stack = *p->stack ? p->stack : NULL;
+    m->origin->has_revision = (m->origin->revision = p->revision) != 0;
+    m->origin->has_ticket = (m->origin->ticket = p->ticket) != 0;
+    m->origin->has_replicated_bytes = (m->origin->replicated_bytes = p->replicated_bytes) != 0;
+    writers_add(o, p->writers, m->origin);
+    return m;
+}
+
+static void fetch_add(const struct ordering *o, const struct point *point, const struct mirror *mirror) {
+    const struct agent *source = point_agent(o->state, point);
+    Conclave__PointLink__MirrorOrder *order = source ? NEW(o, MirrorOrder, MIRROR_ORDER) : NULL;
+    if (!order) return;
+    order->point = metadata_make(o, point);
+    order->source = source->http;
+    order->source_certificate = *source->certificate ? source->certificate : NULL;
+    order->token = token_make(o, point->id);
+    order->has_moves = order->moves = mirror->phase == MIRROR_MOVING;
+    APPEND(o, o->orders, mirrors, order);
+}
+
+/* While the home of a point is away, its mirror may be the only copy. */
+static void mirrors_add(const struct ordering *o) {
+    for (const struct mirror *m = NULL; (m = agent_mirror_after(o->state, o->agent, m));) {
+        const struct point *point = state_point(o->state, m->point);
+        const struct agent *home = point_agent(o->state, point);
+        if (mirror_is_pending(m))
+            fetch_add(o, point, m);
+        else if (m->phase == MIRROR_REMOVING)
+            APPEND(o, o->orders, deletions, point->id);
+        else if (point_is_spare(o->state, point))
+            APPEND(o, o->orders, spares, point->id);
+        else if (home && home->status == AGENT_ACTIVE && !home->silent)
+            APPEND(o, o->orders, duplicates, point->id);
+    }
+}
+
+static bool is_being_fetched(const struct state *state, const struct point *point) {
+    for (const struct mirror *m = NULL; (m = point_mirror_after(state, point, m));)
+        if (mirror_is_pending(m)) return true;
+    return false;
+}
+
 bool point_orders_make(const struct volume_job_scene *scene, const struct agent *agent,
                        const Conclave__Link__VolumeOrders *volume_orders, const uint8_t secret[16], struct arena *arena,
                        Conclave__PointLink__Orders *ret) {
@@ -257,7 +323,9 @@ bool point_orders_make(const struct volume_job_scene *scene, const struct agent 
     for (const struct point *p = NULL; (p = point_of_agent_after(state, agent, p));) {
         if (p->removing) APPEND(&o, ret, deletions, p->id);
         if (point_is_spare(state, p)) APPEND(&o, ret, spares, p->id);
+        if (is_being_fetched(state, p)) APPEND(&o, ret, mirror_sources, source_make(&o, p));
     }
+    mirrors_add(&o);
     uploads_add(&o);
     return !arena->error;
 }

@@ -13,6 +13,8 @@
 #include "scheduler/node/keyring.h"
 #include "scheduler/planner/point_policy.h"
 #include "scheduler/planner/test_stacks.h"
+#include "scheduler/planner/volumes/mirror_policy.h"
+#include "scheduler/planner/volumes/volume_space.h"
 #include "wire/protobuf.h"
 
 #define JOBS_PER_TICK 8
@@ -22,7 +24,8 @@ struct agents_points {
     struct slab_table timers; /* struct volume_job_timer, by job number */
     uint64_t last_job;
     struct point_policy policy;
-    uint64_t policy_ms;
+    struct mirror_policy mirrors;
+    uint64_t policy_ms, mirrors_ms;
     uint64_t test_stacks_ms, last_test_stack;
     uint32_t proposals; /* that have not been applied yet; nothing new is planned before they are */
     bool is_cleared;    /* the term is over, and the last proposal frees this */
@@ -52,7 +55,15 @@ bool agents_have_reflinks(struct agents *a, const struct agent *agent) {
 
 uint64_t agents_free_bytes(const struct agents *a, const struct agent *agent) {
     const struct agent_link *l = agents_link_here(a, agent->number);
-    return l ? l->replicas.room : 0;
+    return l && l->replicas.has_room ? l->replicas.room : SPACE_UNKNOWN;
+}
+
+static uint64_t free_bytes(const void *agents, const struct agent *agent) {
+    return agents_free_bytes(agents, agent);
+}
+
+struct free_space agents_free_space(const struct agents *a) {
+    return (struct free_space){a ? free_bytes : NULL, a};
 }
 
 static void inventory_done(void *ctx, int status, const struct outcome *outcome) {
@@ -70,7 +81,7 @@ bool link_points_follow(struct agents *a, struct agent_link *l, const struct age
     if (!link_points_are_pending(a, l) || !l->points.report) return true;
     if (l->points.proposing) return false;
     if (!points_report_news(l->points.report, a->lead->state, agent, arena, &news)) return false;
-    l->points.logged = !news.n_found && !news.n_absent;
+    l->points.logged = points_news_is_empty(&news);
     if (l->points.logged) return true;
     l->points.proposing = leader_propose(a->lead, NULL, COMMAND_OF(point_inventory, &news), inventory_done, l) == 0;
     l->uses += l->points.proposing;
@@ -151,6 +162,13 @@ static bool is_connected(void *ctx, const struct agent *agent) {
     return agents_link_here(ctx, agent->number) != NULL;
 }
 
+static struct mirror_machine mirror_machine_of(void *ctx, const struct agent *agent) {
+    const struct agent_link *l = agents_link_here(ctx, agent->number);
+    if (!reporter_of(ctx, agent).connected) return (struct mirror_machine){0};
+    const Conclave__PointLink__Report *report = l->points.report->message;
+    return (struct mirror_machine){true, report->has_mirror_bytes, report->mirror_bytes};
+}
+
 static void jobs_run(struct agents *a) {
     const struct volume_job_scene scene = agents_point_scene(a);
     struct agents_points *points = a->points;
@@ -176,6 +194,7 @@ void agents_points_tick(struct agents *a) {
         slab_init(&a->points->timers, sizeof(struct volume_job_timer));
         a->points->policy =
             (struct point_policy){.propose = propose, .job_id = job_id, .is_connected = is_connected, .ctx = a};
+        a->points->mirrors = (struct mirror_policy){.propose = propose, .machine_of = mirror_machine_of, .ctx = a};
     }
     if (a->points->proposals) return;
     jobs_run(a);
@@ -183,6 +202,8 @@ void agents_points_tick(struct agents *a) {
         a->points->test_stacks_ms = a->listening.now_ms + POLICY_GAP_MS;
         test_stacks_expire(&a->points->policy, a->lead->state, clock_wall_ms(), &a->points->last_test_stack);
     }
+    if (a->listening.now_ms >= a->points->mirrors_ms && !mirror_policy_run(&a->points->mirrors, a->lead->state))
+        a->points->mirrors_ms = a->listening.now_ms + POLICY_GAP_MS;
     if (a->listening.now_ms < a->points->policy_ms) return;
     if (!point_policy_run(&a->points->policy, a->lead->state, leader_cluster_ms(a->lead), clock_wall_ms()))
         a->points->policy_ms = a->listening.now_ms + POLICY_GAP_MS;

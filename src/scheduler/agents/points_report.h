@@ -17,5 +17,6 @@ void points_report_free(struct points_report *report);                      /* a
 /* Fills in a command with as many differences as fit. Returns false if the arena is full. */
 bool points_report_news(const struct points_report *report, const struct state *state, const struct agent *agent,
                         struct arena *arena, Conclave__Log__PointInventory *ret);
+bool points_news_is_empty(const Conclave__Log__PointInventory *news);
 
 #endif

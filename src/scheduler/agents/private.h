@@ -128,6 +128,7 @@ struct link_replicas { /* of replicas.c: the sides in its last VOLUMES frame */
     size_t count;
     uint64_t changed_ms; /* listening time */
     uint64_t room;
+    bool has_room;
     uint8_t discarded[16]; /* as in struct agent_sides; zeros: none */
 };
 

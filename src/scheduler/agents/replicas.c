@@ -233,6 +233,7 @@ bool agents_replicas_take(struct agents *a, struct agent_link *l, const Conclave
     own->reports = reports;
     own->count = count;
     own->room = list->room;
+    own->has_room = list->has_room;
     if (!steady) own->changed_ms = a->listening.now_ms;
     discard_follow(a->lead->state, l);
     l->capabilities = (l->capabilities & ~told) | (list->capabilities & told);

@@ -13,6 +13,7 @@
 #include "scheduler/planner/drain_group.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/replica_verdict.h"
+#include "scheduler/planner/volumes/volume_space.h"
 #include "scheduler/state/volumes/inventory.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "wire/protobuf.h"
@@ -248,8 +249,13 @@ static bool target_fits(struct agents *a, const struct volume *volume, const str
            MISFIT_NONE;
 }
 
+static bool has_space(struct agents *a, const struct agent *agent, uint64_t bytes) {
+    return space_lacking(a->lead->state, agent, agents_free_bytes(a, agent), bytes) == 0;
+}
+
 /* Prefers the machine of the volume's secondary, and then that of the volumes that are mounted with it. Otherwise, it
- * takes the one with the fewest volumes among the next machines that fit, if possible with room for the whole group. */
+ * takes the one with the fewest volumes among the next machines that fit, if possible with room for the whole group. A
+ * disk that seems too small comes last: its file system may compress, and the failure of the move tells the user why. */
 static const struct agent *target_choose(struct agents *a, struct agent_link *l, const struct volume *volume) {
     const struct state *state = a->lead->state;
     const struct agent *best = volume_secondary(state, volume);
@@ -257,7 +263,9 @@ static const struct agent *target_choose(struct agents *a, struct agent_link *l,
     uint32_t lowest_cost = UINT32_MAX;
     if (best && target_fits(a, volume, best)) return best;
     drain_group_find(state, volume, &group);
-    if (group.destination && target_fits(a, volume, group.destination)) return group.destination;
+    const uint64_t bytes = volume_space_needed(volume);
+    if (group.destination && target_fits(a, volume, group.destination) && has_space(a, group.destination, bytes))
+        return group.destination;
     best = NULL;
     for (unsigned n = 0; n < TARGETS_MAX; n++) {
         const struct agent *agent = state_agent_next(state, l->volumes.target);
@@ -266,7 +274,8 @@ static const struct agent *target_choose(struct agents *a, struct agent_link *l,
         const struct volume_list *there = state_volumes_of(state, agent);
         uint32_t cost = there ? there->count : 0;
         if (cost >= lowest_cost || !target_fits(a, volume, agent)) continue;
-        if (!drain_group_fits(state, &group, agent)) cost += AGENT_VOLUMES_MAX + 1;
+        if (!drain_group_fits(state, &group, agent) || !has_space(a, agent, group.bytes)) cost += AGENT_VOLUMES_MAX + 1;
+        if (!has_space(a, agent, bytes)) cost += 2 * (AGENT_VOLUMES_MAX + 1);
         if (cost >= lowest_cost) continue;
         best = agent;
         lowest_cost = cost;

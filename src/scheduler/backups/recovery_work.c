@@ -28,12 +28,8 @@ static bool is_connected(const void *agents, const struct agent *agent) {
     return agents_here(agents, agent->number);
 }
 
-static uint64_t free_bytes(const void *agents, const struct agent *agent) {
-    return agents_free_bytes(agents, agent);
-}
-
 struct loss_preview recovery_preview(const struct agents *agents) {
-    return (struct loss_preview){is_connected, agents, free_bytes};
+    return (struct loss_preview){is_connected, agents, agents_free_space(agents).bytes};
 }
 
 bool recovery_agent_may_reconnect(struct agents *agents, const struct agent *agent) {

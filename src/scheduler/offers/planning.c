@@ -184,6 +184,7 @@ int planning_new(struct leader *lead, uv_loop_t *loop, struct agents *agents, st
                                                     .linked = view_linked,
                                                     .heard = view_heard,
                                                     .places = view_places,
+                                                    .space = agents_free_space(agents),
                                                     .relieves = view_relieves,
                                                     .zone = view_zone,
                                                     .opens = view_opens,

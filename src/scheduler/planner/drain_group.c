@@ -4,6 +4,7 @@
 #include "scheduler/planner/mount_groups.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/sharing.h"
+#include "scheduler/planner/volumes/volume_space.h"
 #include "scheduler/state/drain.h"
 
 static bool is_counted(const struct state *state, const struct drain_group *group, const struct claim *claim) {
@@ -25,6 +26,7 @@ static void remaining_add(const struct state *state, const struct volume *volume
                 group->size.milli[axis] = INT64_MAX;
     }
     group->remaining[group->count++] = volume;
+    group->bytes += volume_space_needed(volume);
 }
 
 void drain_group_find(const struct state *state, const struct volume *volume, struct drain_group *ret) {

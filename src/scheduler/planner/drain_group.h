@@ -12,6 +12,7 @@
 
 struct drain_group {
     const struct agent *destination; /* already has a volume of the group, or its secondary; or NULL */
+    uint64_t bytes;                  /* the disk space for the volumes that remain to be moved */
     /* private */
     const struct volume *remaining[DRAIN_GROUP_MAX]; /* on the draining machine */
     unsigned count;

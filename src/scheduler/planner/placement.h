@@ -35,6 +35,7 @@ enum misfit {
     MISFIT_NO_DRBD,     /* how readers call MISFIT_TOO_OLD if the agent lacks only DRBD; `what` is the same */
     MISFIT_SECONDARY,   /* how readers call MISFIT_VOLUME if the agent has the secondary of `what` */
     MISFIT_NO_REPLICA,  /* or if a limit forbids replicating it; `what` is the limit */
+    MISFIT_DISK,        /* its disk has no space for the new volumes (volume_space.h); placement_judge never says it */
     MISFIT_KEPT,        /* what is free is the room of other slots. Only readers say this and the next */
     MISFIT_HELD,        /* for a large task of another leaf */
     MISFIT_ELSEWHERE    /* the slot's home is another machine; `what` is the volume. placement_judge never says it */

@@ -29,6 +29,7 @@
 #define CONCLAVE_SCHEDULER_PLANNER_PLANNER_H
 
 #include "scheduler/planner/prepulls.h"
+#include "scheduler/planner/volumes/volume_space.h"
 #include "scheduler/pool/pool.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/services/services.h"
@@ -57,6 +58,7 @@ struct planner_view {
     bool (*linked)(void *ctx, uint32_t agent);                   /* it has a link, so it would tell of its tasks */
     bool (*heard)(void *ctx, uint32_t agent, uint64_t since_ms); /* its link has shown life since that mono_ms */
     uint32_t (*places)(void *ctx, uint32_t agent);               /* as in struct pool_view */
+    struct free_space space;                                     /* of the machines' disks */
     bool (*relieves)(void *ctx, const struct task *copy);        /* agents_relieved_by; may be NULL */
     bool (*zone)(void *ctx, const char *name, const struct zone **ret);
     bool (*opens)(void *ctx, const struct version *version); /* the leader has the keys of its secrets */

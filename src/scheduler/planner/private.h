@@ -146,6 +146,13 @@ struct handover { /* slot_reservations.c */
     bool is_new;                /* the slots that already wait have not been offered it */
 };
 
+#define CREATIONS_MAX 16
+
+struct creation { /* a proposed launch that will create replicated volumes */
+    struct volume_launch launch;
+    uint64_t bytes;
+};
+
 struct planner {
     struct planner_view view;
     struct planner_now now;
@@ -161,6 +168,8 @@ struct planner {
     bool volumes_changed;
     uint64_t volumes_ms; /* when the services are next told of that */
     uint64_t volumes_mark;
+    struct creation creations[CREATIONS_MAX]; /* a ring of the latest */
+    unsigned creation_count;
     uint32_t level;
     uint64_t due_at, audited;
 

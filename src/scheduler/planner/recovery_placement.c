@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "scheduler/planner/placement.h"
+#include "scheduler/planner/volumes/volume_space.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/points/point_origin.h"
 
@@ -112,23 +113,6 @@ static bool writers_fit(const struct state *state, const struct volume *volume, 
     return true;
 }
 
-/* A replicated volume is restored as a directory, and then copied into its device. */
-static uint64_t bytes_needed(const struct state *state, uint64_t point) {
-    const struct point *backup = state_point(state, point);
-    return backup ? backup->bytes + backup->replicated_bytes : 0;
-}
-
-/* Restores that are in progress on the machine may not have taken their space yet. */
-static uint64_t bytes_lacking(const struct state *state, const struct loss_preview *agents, const struct agent *agent,
-                              const struct recovery_placement *p) {
-    const struct volume_list *own = state_volumes_of(state, agent);
-    const uint64_t available = agents->free_bytes ? agents->free_bytes(agents->ctx, agent) : UINT64_MAX;
-    uint64_t needed = p->bytes;
-    for (const struct volume *v = NULL; (v = neighbour_after(own, v));)
-        if (v->restore_job) needed += bytes_needed(state, v->restored_from);
-    return needed > available ? needed - available : 0;
-}
-
 static bool is_cheaper(struct cost a, struct cost b) {
     if (a.separated != b.separated) return a.separated < b.separated;
     if (a.lacking_bytes != b.lacking_bytes) return a.lacking_bytes < b.lacking_bytes;
@@ -140,11 +124,12 @@ static bool is_cheaper(struct cost a, struct cost b) {
 static void candidate_try(const struct state *state, const struct loss_preview *agents, const struct agent *agent,
                           struct cost *best_cost, struct recovery_placement *p) {
     const struct volume_list *own = state_volumes_of(state, agent);
+    const uint64_t reported = free_space_of((struct free_space){agents->free_bytes, agents->ctx}, agent);
     Conclave__Log__VolumeRecover command = p->command;
     struct cost cost = {.volumes = own ? own->count : 0};
     struct data_plan plan;
     if (!is_cheaper(cost, *best_cost)) return;
-    cost.lacking_bytes = bytes_lacking(state, agents, agent, p);
+    cost.lacking_bytes = space_lacking(state, agent, reported, p->bytes);
     for (size_t i = 0; i < command.n_volumes && is_cheaper(cost, *best_cost); i++)
         if (!writers_fit(state, state_volume(state, p->volumes[i]), agent, &cost, &p->obstacle)) return;
     if (!is_cheaper(cost, *best_cost)) return;
@@ -167,7 +152,7 @@ bool recovery_place(const struct state *state, const struct loss_preview *agents
         return false;
     group_complete(state, lost, ret);
     for (size_t i = 0; i < ret->command.n_points; i++)
-        ret->bytes += bytes_needed(state, ret->points[i]);
+        ret->bytes += point_space_needed(state_point(state, ret->points[i]));
     for (const struct agent *agent = NULL; (agent = state_agent_next(state, agent ? agent->number : 0));)
         if (agents->is_connected(agents->ctx, agent) && !agent_drains(agent) && !agent->ephemeral)
             candidate_try(state, agents, agent, &best_cost, ret);

@@ -4,6 +4,7 @@
 #include "scheduler/planner/mount_groups.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/replica_verdict.h"
+#include "scheduler/planner/volumes/volume_space.h"
 #include "scheduler/state/drain.h"
 
 #define CANDIDATES_MAX 256   /* machines that one search judges */
@@ -53,7 +54,8 @@ static uint32_t candidate_cost(const struct volume_status *vs, const struct agen
     if (!may_stand_by(vs, agent) || agent_drains(agent) || agent->vacating || agent->shutdown_wall_ms)
         return UINT32_MAX;
     const struct side_status side = side_status_of(vs->scene, vs->v, agent);
-    if (!side.any && side.all.room < vs->v->size) return UINT32_MAX;
+    if (!side.any && (side.all.room < vs->v->size || space_lacking(vs->state, agent, side.all.room, vs->v->size)))
+        return UINT32_MAX;
     enum misfit misfit = placement_of_standby(vs->state, vs->v, agent, NULL).misfit;
     if (misfit != MISFIT_NONE && misfit != MISFIT_FULL) return UINT32_MAX;
     uint32_t same_zone = !strcmp(agent->zone, vs->primary.agent->zone), full = misfit == MISFIT_FULL;

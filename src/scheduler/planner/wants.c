@@ -109,6 +109,18 @@ static uint64_t bar(struct want *w) {
     return RANK_NEVER;
 }
 
+/* A new volume would pin its copy to the machine, so the copy rather waits for one with space. */
+static bool lacks_disk_space(const struct want *w, const struct agent *agent) {
+    const struct planner *p = w->planner;
+    uint64_t bytes = w->pinned ? 0 : version_space_needed(p->view.state, w->version, agent);
+    for (const struct creation *c = p->creations; bytes && c < p->creations + CREATIONS_MAX; c++) {
+        const struct service_note *launcher = slab_get(&p->services, c->launch.service);
+        if (c->launch.agent == agent->number && launcher && bits_has(&launcher->launching, c->launch.slot))
+            bytes += c->bytes;
+    }
+    return bytes && space_lacking(p->view.state, agent, free_space_of(p->view.space, agent), bytes);
+}
+
 static uint64_t preference_rank(const struct want *w, const struct slot *slot, const struct agent *agent,
                                 uint32_t promised, uint32_t grouped) {
     struct planner *p = w->planner;
@@ -177,6 +189,7 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
     if (policy_has_home(&w->version->policy) &&
         (w->pinned ? home_refuses(state, slot, agent) : !slot_may_start_at(state, slot, agent)))
         return RANK_NEVER;
+    if (lacks_disk_space(w, agent)) return bar(w);
     const struct task *unreachable = state_task(state, slot->task);
     if (unreachable && placement_awaits_return(state, unreachable, agent, p->now.cluster_ms)) return bar(w);
     uint32_t grouped = 0;
@@ -238,6 +251,9 @@ static void launch_propose(struct want *w, const struct slot *slot, const struct
         zone_slot_set(p, w->note, slot->number, agent);
         group_slot_set(p, w->note, slot, agent);
         if (!w->pinned) volume_affinity_note_launch(p, slot, agent);
+        const struct creation creation = {{slot->service, slot->number, agent->number},
+                                          version_space_needed(state, w->version, agent)};
+        if (creation.bytes) p->creations[p->creation_count++ % CREATIONS_MAX] = creation;
     }
     arena_done(&arena);
 }

@@ -8,6 +8,7 @@
 #include "scheduler/planner/constraint_advice.h"
 #include "scheduler/planner/groups.h"
 #include "scheduler/planner/sharing.h"
+#include "scheduler/planner/volumes/volume_space.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/services/locks.h"
 #include "wire/resources_reserved.h"
@@ -52,6 +53,8 @@ static const struct {
                         "need drbd-utils, e2fsprogs and the drbd kernel module (see REPLICATED-VOLUMES.md) to "},
     [MISFIT_SECONDARY] = {"volume", "hosts the secondary replica of ", "host secondary replicas of "},
     [MISFIT_NO_REPLICA] = {"volume", "cannot replicate the volume, because ", "cannot replicate the volume, because "},
+    [MISFIT_DISK] = {"full", "does not have enough free disk space for the x-size of its volumes",
+                     "do not have enough free disk space for the x-size of its volumes"},
     [MISFIT_KEPT] = {"kept", "is reserved for a restarting copy", "are reserved for restarting copies"},
     [MISFIT_HELD] = {"held", "is reserved for a large task that has waited longer",
                      "are reserved for large tasks that have waited longer"},
@@ -114,9 +117,16 @@ static struct placement obstacle_refined(struct placement why, struct obstacle o
     return why;
 }
 
+static bool lacks_disk_space(const struct view *view, const struct version *version, const struct agent *agent) {
+    const struct soft_agent *soft = soft_agent(view->soft, agent->number);
+    return soft->here &&
+           space_lacking(view->state, agent, soft->disk_bytes, version_space_needed(view->state, version, agent));
+}
+
 struct placement misfit_of(const struct view *view, const struct version *version, const struct agent *agent) {
     bool ready = !view->soft->current || soft_agent(view->soft, agent->number)->offerable;
     struct placement why = placement_judge(view->state, version, agent, ready, NULL);
+    if (why.misfit == MISFIT_NONE && lacks_disk_space(view, version, agent)) why.misfit = MISFIT_DISK;
     if (why.misfit == MISFIT_NONE) why.misfit = misfit_promised(view, version, agent);
     if (why.misfit == MISFIT_VOLUME) why = obstacle_refined(why, volumes_obstacle(view->state, version, agent));
     return misfit_refined(why, agent);

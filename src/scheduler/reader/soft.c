@@ -181,6 +181,7 @@ static bool agent_copy(struct soft *s, const struct soft_sources *from) {
     copy->flapping = agents_link_flaps(from->agents, agent->number);
     copy->offerable = agents_offerable(from->agents, agent->number);
     copy->containment = containment_place(s, agents_containment(from->agents, agent->number));
+    copy->disk_bytes = agents_free_bytes(from->agents, agent);
     copy->use = agents_use(from->agents, agent->number);
     struct pool_agent lent;
     pool_agent_read(offers_pool(from->offers), agent->number, &lent);

@@ -34,6 +34,7 @@ struct soft_agent {
     uint8_t containment;           /* place in soft.containments; 0: not told */
     uint32_t machine_reserved_for; /* a framework whose large task waits for the agent; 0: none */
     struct host_use use;
+    uint64_t disk_bytes; /* as in struct free_space */
     struct resources offered;
     struct resources kept;       /* for slots between two copies */
     uint64_t slots_reserved_for; /* as in struct pool_agent */

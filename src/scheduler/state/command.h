@@ -131,6 +131,7 @@
     X(recovery_begin, RecoveryBegin, 6)                                                                                \
     X(recovery_step, RecoveryStep, 6)                                                                                  \
     X(backup_pin, BackupPin, 6)                                                                                        \
+    X(point_mirror, PointMirror, 6)                                                                                    \
     X(backup_unpin, BackupUnpin, 6)                                                                                    \
     X(job_rewind, JobRewind, 5)                                                                                        \
     X(backup_key_reserve, BackupKeyReserve, 5)                                                                         \
@@ -178,6 +179,9 @@
     X(log, stack_rollback, 1300, 6)                                                                                    \
     X(log, stack_rollback, 1301, 6)                                                                                    \
     X(log, volume_restore, 1500, 6)                                                                                    \
+    X(log, point_inventory, 1510, 6)                                                                                   \
+    X(log, point_inventory, 1511, 6)                                                                                   \
+    X(log, point_inventory, 1512, 6)                                                                                   \
     X(log, command, 5, 5)                                                                                              \
     X(log, member_replace, 1130, 5)                                                                                    \
     X(log, config, 1150, 5)                                                                                            \

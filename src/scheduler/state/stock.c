@@ -4,6 +4,8 @@
 
 #include "base/check.h"
 #include "scheduler/state/state_private.h"
+#include "wire/resources_reserved.h"
+#include "wire/resources_use.h"
 
 bool state_reserves(const struct state *state) {
     return state->config.level >= RESERVATIONS_LEVEL;
@@ -331,4 +333,13 @@ const char *role_reserved_fault(const struct state *state, const struct role *ro
     resources_done(&reserved);
     resources_done(&used);
     return same ? NULL : "the sum of its reservations is wrong";
+}
+
+bool agent_is_reserved_for_others(const struct agent *agent, const char *role) {
+    struct resources usable = {0};
+    resources_copy(&usable, agent_stock(agent));
+    resources_keep_for(&usable, role);
+    bool has_any = resources_have_scalars(&usable);
+    resources_done(&usable);
+    return !has_any;
 }

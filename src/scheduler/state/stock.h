@@ -62,5 +62,7 @@ const struct operation_record *state_operation_by_id(const struct state *state, 
 const struct operation_record *framework_operation_after(const struct framework *framework,
                                                          const struct operation_record *operation);
 uint64_t state_operation_count(const struct state *state);
+/* Whether none of the machine's resources is available to the role. */
+bool agent_is_reserved_for_others(const struct agent *agent, const char *role);
 
 #endif

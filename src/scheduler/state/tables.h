@@ -144,7 +144,14 @@
           deployment_part_last, NO_HOOKS)                                                                              \
     COUNTER(1410, deployment_last, U64)                                                                                \
     COUNTER(1411, deployment_part_last, U64)                                                                           \
-    COUNTER(1412, deployments_active, U64)
+    COUNTER(1412, deployments_active, U64)                                                                             \
+    TABLE(49, mirror, MIRROR, struct mirror, SMALL, "point machine phase", mirrors, mirror_last, .link = mirrors_link, \
+          .check = mirrors_fault)                                                                                      \
+    INDEX(mirror_homes) /* the first mirror of each agent */                                                           \
+    COUNTER(1510, mirror_last, U64)                                                                                    \
+    TABLE(50, evicted_point, EVICTED_POINT, struct evicted_point, EXEMPT, "role name machine", evicted_points,         \
+          evicted_point_last, NO_HOOKS)                                                                                \
+    COUNTER(1511, evicted_point_last, U64)
 
 #define TABLES_SKIP(...)
 #define TABLES(X)         STATE_TABLES(X, TABLES_SKIP, TABLES_SKIP)

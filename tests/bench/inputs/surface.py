@@ -40,7 +40,7 @@ REASONS = {
     "It needs an agent that has pulled the image. It walks at most 4,000 tags.": "command:tag_pulled",
     "It needs an agent that stores restore points. It names at most 256 volumes, or 250 points in each list.": """
         command:point_inventory command:point_remove command:volume_snapshot command:volume_restore
-        command:volume_job_step command:volume_job_cancel""",
+        command:volume_job_step command:volume_job_cancel command:point_mirror""",
     "It needs a backup target. Its lists have at most 1,000 entries, and it drops at most 50,000 records.": """
         command:backup_target_set command:backup_target_remove command:backup_run command:backup_resume
         command:backup_tested command:backup_begin command:backup_end command:backup_inventory

@@ -24,6 +24,7 @@ enum restore_action {
     RESTORE_VERIFY,    /* checks `source` */
     RESTORE_STAGE,     /* does both, and copies `source` to `target` */
     RESTORE_ADMIT,     /* checks and syncs `target`, which was downloaded from a backup */
+    RESTORE_SEAL,      /* writes the manifest of `target`, which was fetched as a mirror, and syncs it */
     RESTORE_FIT,       /* checks that `source` fits into the replica, and the replica's files into `target` */
     RESTORE_SET_ASIDE, /* copies the replica to `target`; if it is half restored, writes no manifest */
     RESTORE_PROBE,     /* succeeds if this restore of the replica has already finished */

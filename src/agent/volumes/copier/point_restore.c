@@ -75,6 +75,17 @@ static int admit(const struct restore_request *request, struct err *err) {
     return rc ? rc : file_system_sync(target, err);
 }
 
+static int seal(const struct restore_request *request, struct err *err) {
+    int target = dir_open(COPIER_FD_DIRECTORY, request->target);
+    if (target < 0) return err_sys(err, errno, "opening %s", request->target);
+    if (!dir_has(target, POINT_DATA) || !dir_has(target, POINT_NOTES) || dir_has(target, POINT_IMAGE))
+        return err_set(err, ERR_IO, "the source has not sent the directories of a restore point");
+    (void)unlinkat(target, POINT_MANIFEST, 0); /* It describes the inodes of the source. */
+    (void)unlinkat(target, POINT_METADATA, 0);
+    int rc = tree_seal(target, NULL, err);
+    return rc ? rc : file_system_sync(target, err);
+}
+
 /* ---- replicated volumes ---- */
 
 static int fit(const struct restore_request *request, const struct volume_place *replica, struct err *err) {
@@ -150,5 +161,6 @@ int point_restore(struct err *err) {
     if (request.action == RESTORE_RESERVE) return target_reserve(&request, request.bytes, err);
     if (request.action == RESTORE_VERIFY || request.action == RESTORE_STAGE) return stage(&request, err);
     if (request.action == RESTORE_ADMIT) return admit(&request, err);
+    if (request.action == RESTORE_SEAL) return seal(&request, err);
     return replica_act(&request, err);
 }

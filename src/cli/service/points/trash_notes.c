@@ -41,6 +41,11 @@ int trash_notes_print(struct service_client *c, struct planned_services services
         stack_report("note: volume %s starts without its earlier data, which is in the trash; to restore it, run: "
                      "conclave volume restore %s%s --from %s",
                      point->volume, point->volume, role_argument(c, role), point->id);
+        if (point->disk_tight)
+            stack_report(
+                "warning: %s has no space for both versions of %s; unless another machine can take the earlier "
+                "data, it is deleted as soon as the new volume needs the space",
+                point->machine, point->volume);
     }
     map_done(&skipped);
     return 0;

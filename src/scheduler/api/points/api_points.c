@@ -3,12 +3,14 @@
 #include <stdio.h>
 
 #include "conclave/point_api.pb-c.h"
+#include "scheduler/agents/agents.h"
 #include "scheduler/api/answer.h"
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/points/point_calls.h"
 #include "scheduler/api/volumes/reserved_machines.h"
 #include "scheduler/api/volumes/volume_rights.h"
+#include "scheduler/planner/volumes/point_placement.h"
 #include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/points/data_plan.h"
 
@@ -128,6 +130,8 @@ void serve_restore_volume(struct call *call) {
         obstacle_reply(call, &plan.obstacle);
         return;
     }
+    if (!body->machine && !plan.items[0].volume && point_is_backup(point))
+        backup_restore_place(state, agents_free_space(call->parts->agents), &restore, &plan);
     /* A removed volume may return to the machine that still stores its data, even if that is now reserved. */
     const struct data_item *item = &plan.items[0];
     if (!call_may_change_volume(call, point->role, item->name)) return;

@@ -4,8 +4,11 @@
 #include <stdio.h>
 
 #include "base/alarm_quota.h"
+#include "base/bits.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
 #include "scheduler/state/points/data_plan.h"
+#include "scheduler/state/points/evicted_points.h"
+#include "scheduler/state/points/mirrors.h"
 #include "scheduler/state/points/protections.h"
 
 #define SNAPSHOT_LATE_MS (UINT64_C(6) * 3600 * 1000)
@@ -65,8 +68,46 @@ static void restores_check(const struct state *state, uint64_t wall_ms, struct a
     }
 }
 
+/* One warning stands for all points of a volume, which usually fail for the same reason. */
+static void mirrors_check(const struct state *state, struct alarms *ret) {
+    struct alarm_quota quota = {0};
+    struct bits reported = {0};
+    char next[sizeof ret->items->next];
+    for (const struct mirror *m = NULL; (m = state_mirror_next(state, m ? m->number : 0));) {
+        if (m->phase != MIRROR_FETCHING || !*m->error) continue;
+        const struct volume *v = point_mirrored_volume(state, state_point(state, m->point));
+        if (!v || !bits_add(&reported, v->number) || !alarm_quota_take(&quota, v->role)) continue;
+        (void)snprintf(next, sizeof next, "%s; see conclave volume history %.255s", m->error, v->name);
+        alarms_add(ret, "RESTORE_POINT_NOT_MIRRORED", 0, next,
+                   "restore points of volume %.80s cannot be copied to %.64s, so one machine's loss would destroy them",
+                   v->name, m->machine);
+        alarms_last_about(ret, v->number);
+        alarms_last_only_warns(ret);
+    }
+    bits_clear(&reported);
+}
+
+static void evictions_check(const struct state *state, struct alarms *ret) {
+    struct alarm_quota quota = {0};
+    for (const struct evicted_point *e = NULL; (e = state_evicted_point_next(state, e ? e->number : 0));) {
+        if (state_cluster_ms(state) >= time_add(e->evicted_ms, EVICTED_POINT_ALERT_MS) || state_point(state, e->id))
+            continue;
+        if (!alarm_quota_take(&quota, e->role)) continue;
+        alarms_add(ret, "RESTORE_POINT_EVICTED", 0,
+                   "see what remains with conclave volume history, and add disk space or a machine that can take "
+                   "restore points",
+                   "%.50s ran out of disk space, and deleted the only copy of restore point " POINT_ID_FORMAT
+                   " of volume %.60s in role %.30s",
+                   e->machine, e->id, e->name, e->role);
+        alarms_last_about(ret, e->number);
+        alarms_last_only_warns(ret);
+    }
+}
+
 void point_alarms(const struct state *state, uint64_t wall_ms, struct alarms *ret) {
     if (!state_keeps_points(state)) return;
     volumes_check(state, wall_ms, ret);
     restores_check(state, wall_ms, ret);
+    mirrors_check(state, ret);
+    evictions_check(state, ret);
 }

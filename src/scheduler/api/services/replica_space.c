@@ -9,6 +9,7 @@
 #include "scheduler/planner/replica_status.h"
 #include "scheduler/planner/replica_verdict.h"
 #include "scheduler/planner/sharing.h"
+#include "scheduler/planner/volumes/volume_space.h"
 #include "scheduler/planner/weight.h"
 #include "scheduler/reader/volumes/replica_reasons.h"
 #include "services/spec/spec_failover.h"
@@ -16,9 +17,6 @@
 
 #define SEARCH_WEIGHT 65536 /* shared by the puts of a request; an unfinished search rejects nothing */
 #define DEMANDS_MAX   128   /* further volumes are not checked */
-#define UNKNOWN       UINT64_MAX
-#define ROOM_STEP     (UINT64_C(16) << 20) /* Agents round their room down by less than this, or than one part in: */
-#define ROOM_PARTS    32
 
 #define INODE_TABLE_PARTS 64 /* ext4 has an inode of 256 bytes for every 16 KiB */
 
@@ -48,7 +46,7 @@ static uint64_t room_of(struct check *c, const struct agent *agent) {
     const struct volume_list *volumes = state_volumes_of(c->state, agent);
     uint64_t room = sides.room;
     c->budget -= (int64_t)sides.count + (volumes ? volumes->count : 0);
-    if (!sides.reported || !agent_replicates(agent) || c->budget < 0) return UNKNOWN;
+    if (!sides.reported || !agent_replicates(agent) || c->budget < 0) return SPACE_UNKNOWN;
     for (size_t i = 0; i < sides.count; i++) {
         const struct replica_view *view = &sides.reports[i].view;
         if (side_is_discarded(&sides, i) || replica_verdict(c->state, agent, view) == REPLICA_OBSOLETE)
@@ -57,10 +55,6 @@ static uint64_t room_of(struct check *c, const struct agent *agent) {
     for (const struct volume *v = NULL; (v = neighbour_after(volumes, v));)
         if (v->phase == VOLUME_REMOVING && !volume_on_device(v)) room += v->bytes;
     return room;
-}
-
-static bool fits(uint64_t bytes, uint64_t room) {
-    return bytes <= room || bytes - room < ROOM_STEP || bytes - room < room / ROOM_PARTS;
 }
 
 struct machines {
@@ -77,7 +71,7 @@ static struct machines machines_find(struct check *c, const Conclave__Services__
         if (agent_given_up(a) || !agent_replicates(a) || a->ephemeral || placement_spec_unmet(spec, a)) continue;
         uint64_t room = room_of(c, a);
         ret.count++;
-        ret.fitting += fits(bytes, room);
+        ret.fitting += space_may_fit(bytes, room);
         if (ret.roomiest && room <= ret.room) continue;
         ret.roomiest = a;
         ret.room = room;
@@ -220,7 +214,7 @@ static int demand_check(struct check *c, const struct demand *d, struct err *err
     if (!d->home) room = machines.room;
     (void)replica_size_text(bytes, needed);
     if (count > 1) (void)snprintf(others, sizeof others, " and %u more need", count - 1);
-    if (agent && !fits(bytes, room))
+    if (agent && !space_may_fit(bytes, room))
         return err_set(
             err, ERR_EXISTS,
             "replicated volume %.50s%s %s of disk space, but %.30s%s has only %s available; free up space, or lower %s",

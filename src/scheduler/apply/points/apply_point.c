@@ -4,6 +4,7 @@
 
 #include "scheduler/apply/points/apply_points.h"
 #include "scheduler/state/backups/backup_lineage.h"
+#include "scheduler/state/points/evicted_points.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/timeline.h"
 #include "scheduler/state/volumes/volume_change.h"
@@ -18,6 +19,7 @@ static void point_delete(struct apply *a, const struct point *point) {
     const struct agent *agent = point_agent(a->state, point);
     point_change(a->state, point)->removing = true;
     if (agent) effect_agent(a, EFFECT_VOLUMES_CHANGED, agent);
+    point_mirrors_remove(a, point);
 }
 
 /* ---- removed volumes ---- */
@@ -26,7 +28,7 @@ static void point_delete(struct apply *a, const struct point *point) {
 static bool goes_with(const struct state *state, const struct point *point, const struct volume *volume) {
     const struct volume *owner = point_volume(state, point);
     if (owner && owner != volume) return false;
-    return uuid_same(point->mark, volume->mark) || (owner && uuid_same(point->home, volume->home));
+    return uuid_same(point->mark, volume->mark) || (owner && uuid_same(point_birthplace(point), volume->home));
 }
 
 static bool is_automatic(const struct point *point) {
@@ -103,6 +105,11 @@ static struct point *point_add(struct apply *a, const struct agent *agent, const
 
 static void found_follow(struct apply *a, const struct agent *agent, const Conclave__Points__Point *f) {
     const struct point *known = state_point(a->state, f->id);
+    if (known && point_agent(a->state, known) != agent) {
+        mirror_found(a, known, agent, f->damaged);
+        return;
+    }
+    if (known && f->damaged && point_damage_repair(a, known)) return;
     struct point *point = known ? point_change(a->state, known) : point_add(a, agent, f);
     point->damaged = f->damaged;
     if (f->has_bytes) {
@@ -111,6 +118,18 @@ static void found_follow(struct apply *a, const struct agent *agent, const Concl
         point->own_bytes = point_report_own_bytes(f);
     }
     if (!known && point->kind == POINT_KIND(SNAPSHOT)) snapshot_found(a, point);
+}
+
+static bool absence_follow(struct apply *a, const struct agent *agent, const Conclave__Log__PointInventory *c,
+                           const struct point *point) {
+    if (point_agent(a->state, point) != agent) return mirror_absent(a, point, agent);
+    bool was_evicted = false;
+    for (size_t i = 0; i < c->n_evicted; i++)
+        was_evicted |= c->evicted[i]->id == point->id;
+    if (was_evicted && state_keeps_mirrors(a->state) && point_is_only_copy(a->state, point))
+        evicted_point_add(a->state, point);
+    point_home_lose(a, point);
+    return true;
 }
 
 static enum outcome_code too_many(struct apply *a) {
@@ -122,18 +141,18 @@ enum outcome_code apply_point_inventory(struct apply *a, const Conclave__Log__Po
     bool changed = false;
     if (c->n_found > COMMAND_POINTS_MAX || c->n_absent > COMMAND_POINTS_MAX || c->n_evicted > c->n_absent)
         return too_many(a);
+    if (c->n_leaving + c->n_staying + c->n_failures > COMMAND_POINTS_MAX) return too_many(a);
     if (!agent || agent_given_up(agent) || agent->registered != c->registered) return OUTCOME_NO_CHANGE;
     for (size_t i = 0; i < c->n_absent; i++) {
         const struct point *point = state_point(a->state, c->absent[i]);
-        if (!point || point_agent(a->state, point) != agent) continue;
-        point_drop(a->state, point);
-        changed = true;
+        if (point) changed |= absence_follow(a, agent, c, point);
     }
     for (size_t i = 0; i < c->n_found; i++) {
         if (!point_report_valid(c->found[i]) || !point_report_is_news(a->state, agent, c->found[i])) continue;
         found_follow(a, agent, c->found[i]);
         changed = true;
     }
+    changed |= mirror_news_follow(a, agent, c);
     return changed ? OUTCOME_OK : OUTCOME_NO_CHANGE;
 }
 
@@ -143,7 +162,7 @@ static bool point_remove(struct apply *a, const struct point *point, Conclave__L
     const struct agent *agent = point_agent(a->state, point);
     if (reason == POINT_REMOVAL(AGENT_GONE)) {
         if (agent && !agent_given_up(agent)) return false;
-        point_drop(a->state, point);
+        point_home_lose(a, point);
         return true;
     }
     if (point->removing || point_is_in_use(a->state, point)) return false;

@@ -2,6 +2,7 @@
  * The apply functions for restore points (state/points):
  *
  *   apply_point.c        agents' reports, removals and purges
+ *   apply_mirror.c       which machines store a point
  *   apply_protection.c   x-backup settings
  *   apply_snapshot.c     snapshot jobs
  *   apply_restore.c      restore jobs, and what they hold
@@ -19,6 +20,18 @@ void point_origin_set(struct point *point, const Conclave__Points__Origin *origi
 /* Call both before the volume loses its claims. The first changes only points, so that the record can be dropped. */
 void removal_points_follow(struct apply *a, const struct volume *volume, bool purge);
 void removal_origin_keep(struct apply *a, const struct volume *volume, bool purge);
+
+/* ---- apply_mirror.c ---- */
+/* Call this after a point's home has lost it. A mirror becomes its home, or else its record is dropped. */
+void point_home_lose(struct apply *a, const struct point *point);
+/* Call this when the home reports damage. Returns whether a mirror has replaced it. */
+bool point_damage_repair(struct apply *a, const struct point *point);
+void point_mirrors_remove(struct apply *a, const struct point *point);
+/* mirror_report_is_news is true. */
+void mirror_found(struct apply *a, const struct point *point, const struct agent *agent, bool is_damaged);
+/* These two return whether they have changed the state. */
+bool mirror_absent(struct apply *a, const struct point *point, const struct agent *agent);
+bool mirror_news_follow(struct apply *a, const struct agent *agent, const Conclave__Log__PointInventory *c);
 
 /* ---- apply_snapshot.c ---- */
 enum outcome_code data_obstacle_refuse(struct apply *a, const struct data_obstacle *obstacle);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "scheduler/frameworks/events.h"
+#include "scheduler/reader/survival/lost_undos.h"
 #include "scheduler/reader/survival/rehearsal.h"
 
 struct loss {
@@ -141,6 +142,7 @@ static void loss_write(struct json_writer *w, const struct view *view, const str
     for (size_t i = 0; i < loss->count; i++)
         outage_write(w, view->state, rehearsal_outage(&s->rehearsal, loss->first + i), &loss->quorum);
     json_end_array(w);
+    lost_undos_write(w, view, loss->agent, s->q->zone);
     json_end_object(w);
 }
 

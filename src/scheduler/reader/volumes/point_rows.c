@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "scheduler/reader/volumes/volume_rows.h"
 #include "scheduler/state/backups/backup_holds.h"
+#include "scheduler/state/points/mirrors.h"
 #include "wire/prometheus.h"
 
 char *point_id_text(uint64_t id, char ret[POINT_ID_TEXT]) {
@@ -50,6 +51,27 @@ static const char *state_word(const struct point *point, const struct agent *age
 
 /* ---- rows ---- */
 
+static const char *mirror_word(const struct mirror *mirror, const struct agent *agent) {
+    if (mirror->phase == MIRROR_REMOVING) return "removing";
+    if (!agent || agent->status != AGENT_ACTIVE) return "unreachable";
+    if (mirror->phase == MIRROR_STORED) return "available";
+    return *mirror->error ? "failing" : "copying";
+}
+
+static void mirrors_write(struct json_writer *w, const struct state *state, const struct point *point) {
+    if (!point_mirror_after(state, point, NULL)) return;
+    member_array(w, "mirrors");
+    for (const struct mirror *m = NULL; (m = point_mirror_after(state, point, m));) {
+        const struct agent *agent = mirror_agent(state, m);
+        json_begin_object(w);
+        member_string(w, "machine", agent ? agent->hostname : m->machine);
+        member_string(w, "state", mirror_word(m, agent));
+        if (*m->error) member_string(w, "error", m->error);
+        json_end_object(w);
+    }
+    json_end_array(w);
+}
+
 static void row_write(struct json_writer *w, const struct view *view, const struct point *point) {
     const struct agent *agent = point_agent(view->state, point);
     uint64_t expiry_ms = point_expiry_ms(view->state, point);
@@ -75,6 +97,8 @@ static void row_write(struct json_writer *w, const struct view *view, const stru
     if (*point->label) member_string(w, "name", point->label);
     if (backup_is_held(view->state, point))
         member_u64(w, "held_until_wall_ms", time_add(clock_wall_ms(), view_ms_until(view, point->held_until_ms)));
+    mirrors_write(w, view->state, point);
+    if (point->leaving) member_bool(w, "disk_tight", true);
     json_end_object(w);
 }
 
@@ -85,7 +109,9 @@ static bool is_selected(const struct question *q, const struct view *view, const
     if (!question_finds(q, point->name) && !question_finds(q, point->machine)) return false;
     if (!caller_sees_role(view->caller, point->role)) return false;
     if (!q->by_agent) return true;
-    const struct agent *agent = point_agent(view->state, point);
+    const struct agent *agent = state_agent_by_uuid(view->state, point->moved_from);
+    if (agent && match_agent(agent, q->agent) >= MATCH_HOST) return true;
+    agent = point_agent(view->state, point);
     return agent ? match_agent(agent, q->agent) >= MATCH_HOST : !strcmp(point->machine, q->agent);
 }
 

@@ -234,6 +234,13 @@ static const struct agent *backup_home(const struct state *state, struct data_it
     return best;
 }
 
+/* A volume returns to its own machine, which has the other volumes and the host paths of its services. */
+static const struct agent *moved_point_home(const struct state *state, struct data_item item) {
+    const struct agent *own = state_agent_by_uuid(state, point_birthplace(item.point));
+    const bool returns = own && own->status == AGENT_ACTIVE && !own->silent && !agent_drains(own);
+    return returns && !strcmp(item.name, item.point->name) ? own : point_agent(state, item.point);
+}
+
 static const struct agent *home_choose(const struct state *state, const struct data_plan *plan, struct data_item item) {
     if (item.volume) return point_agent(state, item.point);
     if (item.home && point_is_backup(item.point)) return item.home;
@@ -241,7 +248,7 @@ static const struct agent *home_choose(const struct state *state, const struct d
     const struct agent *home = unwritten_file_agent(state, item.point->role, item.name);
     if (!home) home = companion_agent(state, plan, item.point);
     if (home) return home;
-    return point_is_backup(item.point) ? backup_home(state, item) : point_agent(state, item.point);
+    return point_is_backup(item.point) ? backup_home(state, item) : moved_point_home(state, item);
 }
 
 bool data_plan_add(const struct state *state, struct data_plan *plan, struct data_item item,

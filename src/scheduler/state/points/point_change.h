@@ -3,13 +3,21 @@
 #ifndef CONCLAVE_SCHEDULER_STATE_POINTS_POINT_CHANGE_H
 #define CONCLAVE_SCHEDULER_STATE_POINTS_POINT_CHANGE_H
 
+#include "scheduler/state/points/mirrors.h"
 #include "scheduler/state/points/protections.h"
 #include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/state_private.h"
 
 void point_join(struct state *state, struct point *point); /* indexes the newest record once it is filled in */
 struct point *point_change(struct state *state, const struct point *point);
-void point_drop(struct state *state, const struct point *point);
+void point_drop(struct state *state, const struct point *point); /* it has no mirrors */
+void point_rehome(struct state *state, struct point *point, const uint8_t home[16], const char *machine);
+
+struct mirror *mirror_add(struct state *state, const struct point *point, const uint8_t home[16], const char *machine,
+                          enum mirror_phase phase);
+struct mirror *mirror_change(struct state *state, const struct mirror *mirror);
+void mirror_drop(struct state *state, const struct mirror *mirror);
+void evicted_point_add(struct state *state, const struct point *point);
 
 struct protection *protection_add(struct state *state, const char *role, const char *name, const char *stack);
 void protection_drop(struct state *state, const struct protection *protection);
@@ -28,6 +36,8 @@ void volume_jobs_begin_incarnation(struct state *state);
 /* The hooks of tables.h. */
 const char *points_link(struct state *state);
 const char *points_fault(const struct state *state);
+const char *mirrors_link(struct state *state);
+const char *mirrors_fault(const struct state *state);
 const char *protections_link(struct state *state);
 const char *protections_fault(const struct state *state);
 const char *volume_jobs_fault(const struct state *state);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The records that points.h, protections.h and volume_jobs.h explain. records.h describes the format. */
+ * The records that the other headers of this directory explain. records.h describes the format. */
 #ifndef CONCLAVE_SCHEDULER_STATE_POINTS_POINT_RECORDS_H
 #define CONCLAVE_SCHEDULER_STATE_POINTS_POINT_RECORDS_H
 
@@ -28,25 +28,58 @@
     X(20, writers, TEXT) /* point_origin.h */                                                                          \
     X(21, replicated_bytes, U64)                                                                                       \
     X(22, damaged, FLAG)                                                                                               \
-    X(23, removing, FLAG)       /* its deletion is logged; the record stays until the agent has deleted it */          \
-    X(24, since_ms, U64)        /* cluster time at which it was recorded or orphaned */                                \
-    X(25, keep_ms, U64)         /* the trash setting at that time, so that a lower setting destroys nothing */         \
-    X(26, keep, U32)            /* likewise, the retention count of a snapshot */                                      \
-    X(27, orphaned, FLAG)       /* a snapshot whose volume was removed */                                              \
-    X(28, snapshot, TEXT)       /* the restic snapshot of a backup, which has no home */                               \
-    X(29, upload, U64)          /* the ordinal of that upload; 0: the backup was learned from a manifest */            \
-    X(35, staged, FLAG)         /* a backup whose group is incomplete, so no manifest names it */                      \
-    X(1500, pinned, FLAG)       /* the rest is described in backups/backup_holds.h and backups/backup_lineage.h */     \
-    X(1501, label, TEXT)        /* the name that a user gave to a pinned backup; may be "" */                          \
-    X(1502, held_until_ms, U64) /* cluster time; 0: it is not held */                                                  \
-    X(1503, volume_backup, U64) /* ID of a snapshot's upload, or of the newest backup of a removed volume */
+    X(23, removing, FLAG)        /* its deletion is logged; the record stays until the agent has deleted it */         \
+    X(24, since_ms, U64)         /* cluster time at which it was recorded or orphaned */                               \
+    X(25, keep_ms, U64)          /* the trash setting at that time, so that a lower setting destroys nothing */        \
+    X(26, keep, U32)             /* likewise, the retention count of a snapshot */                                     \
+    X(27, orphaned, FLAG)        /* a snapshot whose volume was removed */                                             \
+    X(28, snapshot, TEXT)        /* the restic snapshot of a backup, which has no home */                              \
+    X(29, upload, U64)           /* the ordinal of that upload; 0: the backup was learned from a manifest */           \
+    X(35, staged, FLAG)          /* a backup whose group is incomplete, so no manifest names it */                     \
+    X(1500, pinned, FLAG)        /* the rest is described in backups/backup_holds.h and backups/backup_lineage.h */    \
+    X(1501, label, TEXT)         /* the name that a user gave to a pinned backup; may be "" */                         \
+    X(1502, held_until_ms, U64)  /* cluster time; 0: it is not held */                                                 \
+    X(1503, volume_backup, U64)  /* ID of a snapshot's upload, or of the newest backup of a removed volume */          \
+    X(1510, leaving, FLAG)       /* its agent is short of space, and has asked for a move (mirrors.h) */               \
+    X(1511, moved_from, BYTES16) /* its home before the first move; zeros: it has not moved */
 
 struct point {
     POINT_RECORD(RECORD_FIELD_MEMBER)
     bool is_new, was_damaged; /* for events: describe the last command that changed it */
     /* private */
     struct queue of_name, of_home; /* rings without a head, ordered by number */
+    uint64_t first_mirror;
     struct record_tally tally;
+};
+
+#define MIRROR_RECORD(X)                                                                                               \
+    X(1, number, U64)                                                                                                  \
+    X(2, point, U64) /* ID */                                                                                          \
+    X(3, home, BYTES16)                                                                                                \
+    X(4, machine, TEXT)                                                                                                \
+    X(5, phase, U32)  /* enum mirror_phase */                                                                          \
+    X(6, error, TEXT) /* why its agent has not fetched it yet; "": nothing has failed */
+
+struct mirror {
+    MIRROR_RECORD(RECORD_FIELD_MEMBER)
+    /* private */
+    uint64_t next_of_point;
+    struct queue of_home; /* a ring without a head, ordered by number */
+    struct record_tally tally;
+};
+
+#define EVICTED_POINT_RECORD(X)                                                                                        \
+    X(1, number, U64)                                                                                                  \
+    X(2, id, U64)                                                                                                      \
+    X(3, kind, U32)                                                                                                    \
+    X(4, role, TEXT)                                                                                                   \
+    X(5, name, TEXT)                                                                                                   \
+    X(6, machine, TEXT)                                                                                                \
+    X(7, evicted_ms, U64) /* cluster time */
+
+struct evicted_point {
+    EVICTED_POINT_RECORD(RECORD_FIELD_MEMBER)
+    struct record_tally tally; /* private */
 };
 
 #define PROTECTION_RECORD(X)                                                                                           \

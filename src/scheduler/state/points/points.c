@@ -7,6 +7,7 @@
 #include "scheduler/state/points/point_change.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/volumes/volume_change.h"
+#include "wire/replica.h"
 
 /* ---- indexes ---- */
 
@@ -97,6 +98,10 @@ const struct agent *point_agent(const struct state *state, const struct point *p
 
 /* ---- queries ---- */
 
+const uint8_t *point_birthplace(const struct point *point) {
+    return uuid_is_set(point->moved_from) ? point->moved_from : point->home;
+}
+
 static bool belongs_to_sibling(const struct state *state, const struct volume *volume, const struct point *point) {
     struct point_origin origin;
     volume_origin(state, volume, &origin);
@@ -105,7 +110,8 @@ static bool belongs_to_sibling(const struct state *state, const struct volume *v
 
 const struct volume *point_volume(const struct state *state, const struct point *point) {
     const struct volume_list *family = state_family(state, point->role, point->name);
-    const struct volume *beside = state_volume_at(state, point->role, point->name, point->home), *last = NULL;
+    const struct volume *beside = state_volume_at(state, point->role, point->name, point_birthplace(point)),
+                        *last = NULL;
     struct point_writer writer;
     uint32_t count = 0;
     if (beside && !volume_current(beside)) beside = NULL;
@@ -167,7 +173,7 @@ bool point_backup_valid(const Conclave__Points__Point *f) {
 bool point_report_is_news(const struct state *state, const struct agent *agent, const Conclave__Points__Point *f) {
     const struct point *known = state_point(state, f->id);
     if (!known) return state_point_count(state) < STATE_POINTS_MAX;
-    if (point_agent(state, known) != agent) return false;
+    if (point_agent(state, known) != agent) return mirror_report_is_news(state, known, agent, f);
     if (known->damaged != (f->damaged != 0)) return true;
     return f->has_bytes &&
            (!known->measured || known->bytes != f->bytes || known->own_bytes != point_report_own_bytes(f));
@@ -207,10 +213,28 @@ struct point *point_change(struct state *state, const struct point *found) {
 
 void point_drop(struct state *state, const struct point *found) {
     struct point *p = tally_forget(state, RECORD_POINT, found->number);
+    CHECK(!p->first_mirror);
     CHECK(map_drop(&state->point_ids, id_hash(p->id), p->number));
     ring_leave(&p->of_name, &state->point_names, family_hash(p->role, p->name), p->number, next_of_name(p));
     ring_leave(&p->of_home, &state->point_homes, home_hash(home_of(p).uuid), p->number, next_of_home(p));
     record_free(state, RECORD_POINT, p);
+}
+
+void point_rehome(struct state *state, struct point *p, const uint8_t home[16], const char *machine) {
+    const uint64_t hash = home_hash(home);
+    struct point *first = first_of_home(state, (struct home_key){home, false});
+    CHECK(!point_is_backup(p) && !uuid_same(p->home, home));
+    ring_leave(&p->of_home, &state->point_homes, home_hash(p->home), p->number, next_of_home(p));
+    memcpy(p->home, home, sizeof p->home);
+    text_set(&p->machine, machine);
+    const struct point *later = first;
+    while (later && later->number < p->number)
+        later = next_of_home(later);
+    struct point *successor = later ? point_get(state, later->number) : first;
+    ring_join(successor ? &successor->of_home : NULL, &p->of_home, &state->point_homes, hash, p->number);
+    if (!first || later != first) return;
+    CHECK(map_drop(&state->point_homes, hash, first->number));
+    map_put(&state->point_homes, hash, p->number);
 }
 
 /* ---- snapshots of the state, and invariants ---- */

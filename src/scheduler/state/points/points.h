@@ -49,6 +49,8 @@ const struct point *point_of_agent_after(const struct state *state, const struct
                                          const struct point *point);
 const struct point *backup_of_mark_after(const struct state *state, const uint8_t mark[16], const struct point *point);
 const struct agent *point_agent(const struct state *state, const struct point *point); /* NULL for a backup */
+/* Returns the machine that the point's volume was on. Unlike its home, a move does not change that. */
+const uint8_t *point_birthplace(const struct point *point);
 
 /* Returns the current volume that the point was taken from, or that has taken that volume's place; or NULL. */
 const struct volume *point_volume(const struct state *state, const struct point *point);

@@ -179,7 +179,8 @@ static bool removals_await(const struct wanted *w, bool force, struct data_plan 
 /* Several volumes of one name are restored only if different copies of a service wrote them in one revision. */
 static bool points_fit(const struct point *a, const struct point *b) {
     if (strcmp(a->name, b->name) != 0) return true;
-    if (uuid_same(a->home, b->home) || point_writers_compare(a->writers, b->writers) != WRITERS_SIBLINGS) return false;
+    if (uuid_same(point_birthplace(a), point_birthplace(b))) return false;
+    if (point_writers_compare(a->writers, b->writers) != WRITERS_SIBLINGS) return false;
     return a->kind != b->kind || a->revision == b->revision;
 }
 

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/volumes/point_space.h"
+
+#include <sys/param.h>
+
+#include "agent/common/disk_room.h"
+
+#define TIGHT_SHARE 10 /* The disk is tight when less than this part of it is free, or twice its reserve. */
+#define NEWS_SHARE  8  /* A smaller change of the space is not worth a report. */
+#define LEAVING_MAX 256
+
+static uint64_t tight_bytes(struct disk_room room) {
+    return MAX(2 * room.reserve, room.total_bytes / TIGHT_SHARE);
+}
+
+/* Caches are deleted on demand, so they count as free. */
+static uint64_t available_bytes(const struct volumes *v, struct disk_room room) {
+    return room.bytes + v->options.store->cached_bytes;
+}
+
+uint64_t point_space_for_mirrors(const struct volumes *v) {
+    const struct disk_room room = disk_room_of(v->options.store->work_fd);
+    const uint64_t available = available_bytes(v, room);
+    return available - MIN(available, tight_bytes(room));
+}
+
+/* A trash entry with a manifest has been moved here, so its volume is filled again elsewhere. An image has its twin on
+ * the secondary's machine, and the undo needs both in place. */
+static bool crowds(const struct stored_point *point, struct disk_room room) {
+    const Conclave__Points__Point *m = point->metadata;
+    if (m->cause != CONCLAVE__POINTS__CAUSE__REMOVAL || point->is_sealed || point->is_image) return false;
+    return point->on_work_disk && m->own_bytes + room.reserve > room.bytes && m->own_bytes > room.reserve / NEWS_SHARE;
+}
+
+bool point_crowds_disk(const struct volumes *v, const struct stored_point *point) {
+    return crowds(point, disk_room_of(v->options.store->work_fd));
+}
+
+void point_space_describe(struct volumes *v, struct arena *arena, Conclave__PointLink__Report *report) {
+    struct points *p = v->points;
+    const struct disk_room room = disk_room_of(v->options.store->work_fd);
+    const uint64_t bytes = point_space_for_mirrors(v);
+    if (MAX(bytes, p->mirror_bytes) - MIN(bytes, p->mirror_bytes) > bytes / NEWS_SHARE) p->mirror_bytes = bytes;
+    report->has_mirror_bytes = true;
+    report->mirror_bytes = p->mirror_bytes;
+    report->leaving = arena_alloc(arena, LEAVING_MAX * sizeof *report->leaving);
+    const struct stored_point *next = available_bytes(v, room) < tight_bytes(room) ? point_eviction_next(v) : NULL;
+    for (size_t i = 0; report->leaving && i < p->count && report->n_leaving < LEAVING_MAX; i++) {
+        const struct stored_point *point = p->table[i];
+        if ((point == next && !point->is_image) || crowds(point, room))
+            report->leaving[report->n_leaving++] = point->metadata->id;
+    }
+}

@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/volumes/trash_watch.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/common/disk_room.h"
+#include "agent/common/disk_usage.h"
+#include "agent/store/task_dir.h"
+#include "agent/volumes/disk/directories.h"
+#include "agent/volumes/point_space.h"
+#include "agent/volumes/writers.h"
+#include "base/clock.h"
+
+#define FASTEST_WRITE (4u << 20) /* bytes per millisecond */
+#define LOOK_MIN_MS   5
+#define LOOKAHEAD_MS  2000 /* for a deletion to overtake the writer */
+#define WALK_US       2000 /* Beyond that, the last complete measurement counts. */
+#define DECISION_MS   1500 /* for the leader to order a move */
+#define MOVE_WAIT_MS  10000
+#define OUTPUT_BYTES  8192 /* at the end of each stream */
+
+struct trash_watch {
+    struct volumes *owner;
+    uv_timer_t timer;
+    uint64_t sampled_ms, sampled_bytes; /* the free space at the last look */
+};
+
+/* Returns the oldest such entry, or NULL. */
+static struct stored_point *predecessor_find(const struct volume *volume) {
+    const struct points *p = volume->owner->points;
+    struct stored_point *oldest = NULL;
+    for (size_t i = 0; i < p->count; i++) {
+        const Conclave__Points__Point *m = p->table[i]->metadata;
+        if (m->kind != CONCLAVE__POINTS__KIND__TRASH || (oldest && m->wall_ms >= oldest->metadata->wall_ms)) continue;
+        if (strcmp(m->volume, volume->name) != 0 || strcmp(m->role, volume->role) != 0) continue;
+        if (point_crowds_disk(volume->owner, p->table[i])) oldest = p->table[i];
+    }
+    return oldest;
+}
+
+bool trash_watch_delays(const struct volume *volume) {
+    const struct stored_point *point = predecessor_find(volume);
+    if (!point) return false;
+    const bool is_moving = order_mirrors_point(volume->owner, point->metadata->id);
+    return clock_mono_ms() < point->loaded_ms + (is_moving ? MOVE_WAIT_MS : DECISION_MS);
+}
+
+/* ---- a writer's output ---- */
+
+/* The task owns the sandbox, and may have replaced the file with a link or a FIFO. */
+static bool stream_reports_full_disk(int sandbox_fd, const char *name) {
+    char text[OUTPUT_BYTES + 1];
+    struct stat st;
+    int fd = openat(sandbox_fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    ssize_t len = 0;
+    if (fd >= 0 && fstat(fd, &st) == 0 && S_ISREG(st.st_mode))
+        len = pread(fd, text, OUTPUT_BYTES, st.st_size - MIN(st.st_size, OUTPUT_BYTES));
+    dir_close(fd);
+    if (len <= 0) return false;
+    for (char *at = text; (at = memchr(at, '\0', (size_t)(text + len - at))) != NULL;)
+        *at = ' ';
+    text[len] = '\0';
+    return strcasestr(text, "no space left on device") || strstr(text, "ENOSPC") || strstr(text, "disk is full");
+}
+
+void trash_watch_output(struct volume *volume, const struct instance *writer) {
+    char path[TASK_PATH_MAX];
+    struct stored_point *point = writer->path ? predecessor_find(volume) : NULL;
+    if (!point) return;
+    task_dir_sandbox(writer->path, writer->key.task_id, path);
+    int fd = dir_open(volume->place.work_fd, path);
+    if (fd >= 0 && (stream_reports_full_disk(fd, "stderr") || stream_reports_full_disk(fd, "stdout")))
+        (void)point_evict(volume->owner, point);
+    dir_close(fd);
+}
+
+/* ---- growth ---- */
+
+static bool walk_continues(void *ctx) {
+    return clock_mono_us() < *(const uint64_t *)ctx;
+}
+
+static uint64_t volume_bytes_now(const struct volume *volume) {
+    struct disk_walk *walk = disk_walk_new(volume->place.work_fd, volume->place.directory, 0);
+    uint64_t end_us = clock_mono_us() + WALK_US;
+    if (!walk) return 0;
+    const bool is_whole = disk_walk_run(walk, walk_continues, &end_us);
+    const uint64_t bytes = disk_walk_bytes(walk);
+    disk_walk_free(walk);
+    return is_whole || !volume->measured ? bytes : MAX(bytes, volume->bytes);
+}
+
+static void on_timer(uv_timer_t *timer);
+
+/* The volume must have taken half of the space itself, so that the writes of other roles delete nothing early. */
+static void look(struct trash_watch *w, bool reads_output) {
+    const struct volumes *v = w->owner;
+    const struct disk_room room = disk_room_of(v->options.store->work_fd);
+    const uint64_t now_ms = clock_mono_ms(), written = w->sampled_bytes - MIN(w->sampled_bytes, room.bytes);
+    const uint64_t expected = written / MAX(now_ms - w->sampled_ms, 1) * LOOKAHEAD_MS;
+    const bool is_filling = written && room.bytes < 2 * room.reserve + expected;
+    bool is_watched = false;
+    w->sampled_ms = now_ms;
+    w->sampled_bytes = room.bytes;
+    for (size_t i = 0; i < v->n; i++) {
+        struct volume *volume = v->table[i];
+        struct stored_point *point = volume->writers ? predecessor_find(volume) : NULL;
+        if (!point) continue;
+        is_watched = true;
+        if (is_filling && volume_bytes_now(volume) >= room.bytes) (void)point_evict(w->owner, point);
+        for (const struct instance *task = NULL; reads_output && (task = claims_next_writer(volume, task));)
+            trash_watch_output(volume, task);
+    }
+    if (is_watched) (void)uv_timer_start(&w->timer, on_timer, MAX(room.bytes / 2 / FASTEST_WRITE, LOOK_MIN_MS), 0);
+}
+
+static void on_timer(uv_timer_t *timer) {
+    look(timer->data, false);
+}
+
+void trash_watch_run(struct trash_watch *w) {
+    if (!w->owner->closing) look(w, true);
+}
+
+struct trash_watch *trash_watch_new(struct volumes *v) {
+    struct trash_watch *w = calloc(1, sizeof *w);
+    if (!w) return NULL;
+    w->owner = v;
+    (void)uv_timer_init(v->options.loop, &w->timer);
+    w->timer.data = w;
+    return w;
+}
+
+static void on_closed(uv_handle_t *handle) {
+    free(handle->data);
+}
+
+void trash_watch_close(struct trash_watch *w) {
+    if (w) uv_close((uv_handle_t *)&w->timer, on_closed);
+}

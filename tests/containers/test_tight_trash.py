@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Restore points that a small disk cannot keep: they move to another machine, or yield to their successor."""
+
+import json
+import re
+
+import pytest
+from images import tool
+from marks import needs_root
+from testbed import Testbed, isolate, until
+
+pytestmark = needs_root
+DISK_MB = 200
+VOLUME_MB = 110
+# The pauses stand for a database that loads its rows more slowly than memory can be copied.
+LOAD = f"for n in $(seq {VOLUME_MB // 5}); do dd if=/dev/zero of=/data/part$n bs=1M count=5 2>&1 || exit 1; sleep 0.1; done"
+ANYWHERE, ONLY_A1 = "node.hostname != nowhere", "node.hostname == a1"
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    made = Testbed(isolate("test_tight_trash") / "c", images=True, agents=2)
+    made.agents[0].dir.mkdir(parents=True, exist_ok=True)
+    tool("mount", "-t", "tmpfs", "-o", f"size={DISK_MB}m,mode=755", "small", made.agents[0].dir)
+    with made:
+        yield made
+
+
+@pytest.fixture
+def bed(cluster, request):
+    """Each test has the disk to itself, and a stack that is named after its parameter."""
+    yield cluster
+    cluster.down(request.param)
+    cluster.cli("volume", "rm", "--purge", f"{request.param}_rows")
+    until("all files are deleted", lambda: not list(cluster.where.glob("a?/volumes/*/**/part*")))
+
+
+def up(bed, stack, constraint, command="sleep 900", *flags):
+    deploy = {"update_config": {"monitor": "0s"}, "placement": {"constraints": [constraint]}}
+    db = {"image": "IMAGE", "command": ["sh", "-c", command], "network_mode": "none", "volumes": ["rows:/data"]}
+    db |= {"stop_signal": "SIGKILL", "restart": "always", "deploy": deploy}
+    done = bed.up(stack, {"services": {"db": db}, "volumes": {"rows": {}}}, *flags)
+    return " ".join((done.stdout + done.stderr).split())
+
+
+def up_on_small_disk(bed, stack, constraint):
+    bed.cli("agent", "drain", "a2")
+    up(bed, stack, constraint)
+    bed.cli("agent", "undrain", "a2")
+
+
+def load(bed, stack, word):
+    bed.shell(f"{stack}-db", f"echo {word} >/data/word; {LOAD}")
+
+
+def remove(bed, stack):
+    bed.cli("compose", "-p", stack, "-f", bed.stack_file(stack), "down", "-v", "--yes")
+
+
+def points(bed, stack):
+    return [row for row in bed.get("restore-points").get("points", []) if row["volume"] == f"{stack}_rows"]
+
+
+def has_moved(bed, stack):
+    return [row for row in points(bed, stack) if row["machine"] == "a2" and not row.get("mirrors")]
+
+
+def alerts(bed, stack):
+    return re.findall(f"RESTORE_POINT_EVICTED.*{stack}_rows", bed.must("status"))
+
+
+@pytest.mark.parametrize("bed", ["roams"], indirect=True)
+def test_the_trash_moves_away_and_its_undo_returns_to_the_same_machine(bed):
+    up_on_small_disk(bed, "roams", ANYWHERE)
+    load(bed, "roams", "first")
+    remove(bed, "roams")
+    until("the trash has moved", lambda: has_moved(bed, "roams"))
+    until("the small disk is free", lambda: not list(bed.agents[0].dir.glob("volumes/*/**/part*")))
+
+    bed.cli("stack", "rollback", "roams")
+    assert [copy["host"] for copy in bed.copies("roams-db")] == ["a1"]
+    assert bed.shell("roams-db", "cat /data/word").stdout == "first\n"
+    assert not alerts(bed, "roams")
+
+
+@pytest.mark.parametrize("bed", ["nightly"], indirect=True)
+def test_a_nightly_reload_works_if_the_trash_has_nowhere_to_go(bed):
+    up(bed, "nightly", ONLY_A1)
+    load(bed, "nightly", "monday")
+    for word in "tuesday", "wednesday":
+        remove(bed, "nightly")
+        said = up(bed, "nightly", ONLY_A1)
+        load(bed, "nightly", word)
+        assert "deleted as soon as the new volume needs the space" in said
+        until("the trash is gone", lambda: not points(bed, "nightly"))
+    assert len(alerts(bed, "nightly")) == 2
+
+
+@pytest.mark.parametrize("bed", ["mistake"], indirect=True)
+def test_a_crash_keeps_the_trash_but_a_reported_lack_of_space_deletes_it(bed):
+    up(bed, "mistake", ONLY_A1)
+    load(bed, "mistake", "precious")
+    remove(bed, "mistake")
+    up(bed, "mistake", ONLY_A1, "echo x >>/data/starts; echo no such table >&2; exit 1", "-d")
+    starts = bed.agents[0].dir / "volumes"
+    until("it has crashed twice", lambda: any(len(one.read_text()) > 4 for one in starts.glob("*/mistake_rows/starts")))
+    assert [row["cause"] for row in points(bed, "mistake")] == ["removal"]
+
+    up(bed, "mistake", ONLY_A1, f"fallocate -l {VOLUME_MB}M /data/part && touch /data/done && sleep 900", "-d")
+    until("the preallocation succeeds", lambda: list(starts.glob("*/mistake_rows/done")))
+
+
+@pytest.mark.parametrize("bed", ["grows"], indirect=True)
+def test_a_manual_snapshot_moves_before_a_growing_volume_displaces_it(bed):
+    up_on_small_disk(bed, "grows", ANYWHERE)
+    bed.shell("grows-db", "echo old >/data/word; dd if=/dev/zero of=/data/part1 bs=1M count=40")
+    point = json.loads(bed.must("volume", "snapshot", "grows_rows", "--json"))["volumes"][0]["point"]
+    bed.shell("grows-db", "echo new >/data/word; dd if=/dev/zero of=/data/part2 bs=1M count=88")
+    assert [row["id"] for row in until("the snapshot has moved", lambda: has_moved(bed, "grows"))] == [point]
+
+    bed.shell("grows-db", "rm /data/part?")
+    bed.cli("volume", "restore", "grows_rows")
+    assert bed.shell("grows-db", "cat /data/word").stdout == "old\n"
