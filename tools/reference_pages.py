@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""reference_pages.py write|check: makes docs/reference/SETTINGS.md and docs/reference/METRICS.md, or finds that they
+"""reference_pages.py write|check: makes the pages of tools/reference in docs/reference, or finds that they
 are stale.
 
 The fixed text is in tools/reference. The lists come from the program in CONCLAVE_BIN: its help, and what a master and
@@ -28,6 +28,7 @@ from enclosed import enclose
 from run_cli import BINARY
 
 COLUMNS = 120
+VOLUME_ACTIVITIES = "src/scheduler/state/volumes/activities.h"
 PATIENCE_S = 120
 FLAG = re.compile(r" +(?:-\w, )?(--[a-z0-9-]+(?: \S+)?) +(\S.*)")
 KEY = re.compile(r"X\(\d+, (\w+), \w+, (\w+), (\w+), (\w+),")
@@ -146,6 +147,16 @@ def scrape(host: str, path: str, *awaited: str) -> dict[str, Metric]:
     return dict(wait_until(f"{path} with {awaited}", PATIENCE_S, complete))
 
 
+def volume_operations() -> str:
+    """The table of activities.h, in Markdown."""
+    entries = re.findall(r'^ +X\(\w+, +"([^"]+)"([^)]*)\)', (TOP / VOLUME_ACTIVITIES).read_text(), re.MULTILINE)
+    activities = [heading for heading, verdicts in entries if not verdicts]
+    rows = [["Operation", *activities], ["---"] * (len(activities) + 1)]
+    for heading, verdicts in entries[len(activities) :]:
+        rows.append([heading, *("" if word == "ALLOW" else word.lower() for word in re.findall(r"\w+", verdicts))])
+    return "\n".join(f"| {' | '.join(row)} |" for row in rows)
+
+
 def lists() -> dict[str, str]:
     """What takes the place of each variable in the fixed text."""
     sources = [(TOP / name).read_text() for name in tracked(".c", ".h") if name.startswith("src/")]
@@ -161,7 +172,7 @@ def lists() -> dict[str, str]:
                  "cluster_with_every_metric in tools/reference_pages.py bring them about.")
     return settings | {"common": metric_list(master, without=master.keys() - agent.keys()),
                        "master": metric_list(master, without=agent), "agent": metric_list(agent, without=master),
-                       "services": metric_list(services)}
+                       "services": metric_list(services), "volume_operations": volume_operations()}
 
 
 def staleness(name: str, have: str, want: str) -> list[str]:

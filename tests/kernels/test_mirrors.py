@@ -25,7 +25,7 @@ def test_a_bad_migration_is_undone_after_the_primary_has_died(bed):
     up(bed, replicated=True, migration="true")
     primary, secondary = sides(bed)
     write(bed, "old")
-    up(bed, replicated=True, migration="cd /mnt; echo new | tee a b sub/c")
+    up(bed, replicated=True, migration="cd /mnt; echo new | tee a b sub/c; sync -f .")
     until("doctor passes", lambda: undo_is_safe(bed, primary))
     say(bed.text("volume", "history", VOLUME))
 

@@ -45,6 +45,7 @@ conclave_test(test_secrets SOURCES test_secrets.c LIBS conclave_state_world conc
 conclave_test(test_backup_policy SOURCES test_backup_policy.c backup_model.c LIBS conclave_state_world)
 conclave_test(test_drills SOURCES test_drills.c LIBS conclave_state_world conclave_scheduler)
 conclave_test(test_point_mirrors SOURCES test_point_mirrors.c LIBS conclave_state_world conclave_scheduler)
+conclave_test(test_volume_activities SOURCES test_volume_activities.c LIBS conclave_core)
 conclave_test(test_volume_jobs SOURCES test_volume_jobs.c LIBS conclave_state_world conclave_scheduler)
 conclave_test(test_homes SOURCES test_homes.c LIBS conclave_state_world conclave_scheduler)
 conclave_test(test_written_files SOURCES test_written_files.c LIBS conclave_state_world conclave_scheduler)

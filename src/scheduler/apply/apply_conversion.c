@@ -8,6 +8,7 @@
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/quota.h"
+#include "scheduler/state/volumes/activities.h"
 #include "scheduler/state/volumes/volume_change.h"
 
 struct change {
@@ -101,7 +102,8 @@ static const char *place_refusal(const struct volume *there) {
     if (volume_persistent(there)) return "The agent has a volume of this id and role already: choose another id";
     if (there->phase == VOLUME_REMOVING)
         return "A volume of this id is still being deleted: try again, or choose another id";
-    if (there->restore_job || there->held) return "A volume of this id is being restored: try again later";
+    if (volume_blockers(there, VOLUME_TO_ADOPT) & ~ACTIVITY(MOVING))
+        return "A volume of this id is being restored: try again later";
     if (there->phase == VOLUME_KEPT && !there->claim_count && !volume_broken(there)) return NULL;
     return "The agent has another directory of this volume's name: choose another id, or see conclave volume ls";
 }

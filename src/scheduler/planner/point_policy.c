@@ -9,6 +9,7 @@
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/points/protections.h"
 #include "scheduler/state/services/stacks.h"
+#include "scheduler/state/volumes/activities.h"
 #include "scheduler/state/volumes/replicas.h"
 
 #define POINT_WORK      20000 /* records that one run examines */
@@ -80,8 +81,7 @@ static void points_scan(struct point_policy *policy, const struct state *state, 
 
 /* A snapshot waits for a move, conversion or restore to end, and for a machine to return. */
 static bool is_ready(const struct point_policy *policy, const struct state *state, const struct volume *v) {
-    if (v->phase != VOLUME_KEPT || v->found == FOUND(ARRIVED) || v->restore_job) return false;
-    if (volume_replicated(v) && (v->stage != STAGE_READY || v->unconfirmed)) return false;
+    if (v->phase != VOLUME_KEPT || volume_awaited(v, VOLUME_TO_SCHEDULE)) return false;
     const struct agent *agent = volume_agent(state, v);
     return agent && agent->capabilities && agent->status == AGENT_ACTIVE && !agent->silent &&
            policy->is_connected(policy->ctx, agent);

@@ -7,6 +7,7 @@
 #include "scheduler/state/incidents/history.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/services/service_change.h"
+#include "scheduler/state/volumes/activities.h"
 
 #define REPLICA_WANTED_LEVEL 5
 
@@ -100,7 +101,7 @@ static void waiting_runs_end(struct apply *a, const struct volume *v, const stru
  * cancel it, and a rollback would wait for the conversion that it is meant to undo. */
 void replication_follow(struct apply *a, const struct volume *found, const struct spec_mount *mount,
                         const struct task *task) {
-    if (found->phase != VOLUME_KEPT || volume_broken(found) || found->unconfirmed) return;
+    if (found->phase != VOLUME_KEPT || volume_broken(found) || volume_blockers(found, VOLUME_TO_CONVERT)) return;
     if (!uuid_is_set(found->home)) return; /* as a secondary, such an agent would stand for none */
     enum replica_stage stage = (enum replica_stage)found->stage;
     uint64_t size = found->size, growth = found->growth;

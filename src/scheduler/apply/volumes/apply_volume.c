@@ -8,6 +8,7 @@
 #include "scheduler/apply/volumes/apply_volumes.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/timeline.h"
+#include "scheduler/state/volumes/activities.h"
 #include "scheduler/state/volumes/homes.h"
 
 static enum outcome_code not_found(struct apply *a) {
@@ -27,6 +28,13 @@ static enum outcome_code refuse_restoring(struct apply *a, const struct volume *
                         volume->name);
 }
 
+/* Rejects an operation because of a move or a restore, which the user can cancel. */
+static enum outcome_code busy_check(struct apply *a, const struct volume *volume, enum volume_operation operation) {
+    const unsigned blockers = volume_blockers(volume, operation);
+    if (blockers & ACTIVITY(MOVING)) return refuse_moving(a, volume);
+    return blockers & (ACTIVITY(RESTORING) | ACTIVITY(HELD)) ? refuse_restoring(a, volume) : OUTCOME_OK;
+}
+
 static enum outcome_code refuse_path(struct apply *a, const struct volume *volume) {
     return apply_refuse(a,
                         "Cannot move host path %.40s: stop its services, copy the files, run conclave volume rm, and "
@@ -37,8 +45,7 @@ static enum outcome_code refuse_path(struct apply *a, const struct volume *volum
 /* ---- moves ---- */
 
 static enum outcome_code mover_check(struct apply *a, const struct volume *v, const struct agent *target) {
-    if (v->phase == VOLUME_MOVING) return refuse_moving(a, v);
-    if (v->restore_job || v->held) return refuse_restoring(a, v);
+    if (busy_check(a, v, VOLUME_TO_MOVE)) return OUTCOME_REFUSED;
     if (volume_is_path(v)) return refuse_path(a, v);
     if (volume_persistent(v))
         return apply_refuse(a, "Cannot move %.60s: a framework's persistent volume is tied to its reservation",
@@ -302,8 +309,7 @@ enum outcome_code apply_volume_abandon(struct apply *a, const Conclave__Log__Vol
         return apply_refuse(a, "%.50s is a framework's persistent volume: destroy it with conclave volume rm",
                             volume->name);
     if (!volume_current(volume)) return OUTCOME_NO_CHANGE;
-    if (volume->phase == VOLUME_MOVING) return refuse_moving(a, volume);
-    if (volume->restore_job) return refuse_restoring(a, volume);
+    if (busy_check(a, volume, VOLUME_TO_REMOVE)) return OUTCOME_REFUSED;
     const struct task *task = running_task(a->state, volume);
     if (task) return apply_refuse(a, "%.60s is using this volume: stop it first with conclave stop NAME", task->id);
     if (volume_is_path(volume)) return path_forget(a, volume);
@@ -316,8 +322,7 @@ enum outcome_code apply_volume_abandon(struct apply *a, const Conclave__Log__Vol
 enum outcome_code apply_volume_remove(struct apply *a, const Conclave__Log__VolumeRemove *c) {
     const struct volume *volume = state_volume(a->state, c->volume);
     if (!volume) return not_found(a);
-    if (volume->phase == VOLUME_MOVING) return refuse_moving(a, volume);
-    if (volume->restore_job) return refuse_restoring(a, volume);
+    if (busy_check(a, volume, VOLUME_TO_REMOVE)) return OUTCOME_REFUSED;
     const struct service *service = wanted_by(a->state, volume);
     const struct task *task = volume_task_after(a->state, volume, NULL);
     const struct agent *agent = volume_agent(a->state, volume);

@@ -11,6 +11,7 @@
 #include "scheduler/state/points/protections.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/services/stacks.h"
+#include "scheduler/state/volumes/activities.h"
 #include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "scheduler/state/volumes/written_files.h"
@@ -54,18 +55,20 @@ static bool wrong_state(const struct volume *v, const char *name, struct data_ob
 }
 
 /* The conditions that snapshots and restores share. */
-static bool volume_check(const struct state *state, const struct volume *v, struct data_obstacle *ret) {
+static bool volume_check(const struct state *state, const struct volume *v, enum volume_operation operation,
+                         struct data_obstacle *ret) {
+    const unsigned blockers = volume_blockers(v, operation);
     if (volume_is_path(v))
         return data_obstacle_set(ret, "invalid", "%.100s is a host path, and only named volumes have restore points",
                                  v->name);
-    if (v->restore_job)
+    if (blockers & ACTIVITY(RESTORING))
         return data_obstacle_set(
             ret, "busy", "volume %.100s is being restored: wait, or run conclave volume restore --cancel", v->name);
     if (v->phase != VOLUME_KEPT || v->made == VOLUME_UNMADE || v->found == FOUND(REPLACED))
         return wrong_state(v, volume_state_name(v), ret);
-    if (volume_replicated(v) && (v->stage != STAGE_READY || v->unconfirmed || v->waits))
+    if (blockers & (ACTIVITY(CONVERTING) | ACTIVITY(UNCONFIRMED) | ACTIVITY(WAITING)))
         return wrong_state(v, replication_state_name(v), ret);
-    if (v->found == FOUND(ARRIVED))
+    if (blockers & ACTIVITY(ARRIVED))
         return data_obstacle_set(ret, "pending", "the move of volume %.100s has not finished: try again", v->name);
     return point_agent_check(volume_agent(state, v), v->machine, ret);
 }
@@ -77,8 +80,8 @@ bool volume_has_data(const struct volume *volume) {
 }
 
 bool snapshot_volume_check(const struct state *state, const struct volume *v, struct data_obstacle *ret) {
-    if (!volume_check(state, v, ret)) return false;
-    if (v->incomplete)
+    if (!volume_check(state, v, VOLUME_TO_SNAPSHOT, ret)) return false;
+    if (volume_blockers(v, VOLUME_TO_SNAPSHOT))
         return data_obstacle_set(ret, "volume_state",
                                  "volume %.100s is only partly restored: run conclave volume restore again", v->name);
     return !volume_broken(v) || wrong_state(v, volume_state_name(v), ret);
@@ -195,7 +198,7 @@ static bool creation_check(const struct state *state, const struct data_plan *pl
 }
 
 static bool target_check(const struct state *state, const struct volume *v, struct data_obstacle *ret) {
-    if (!volume_persistent(v)) return volume_check(state, v, ret);
+    if (!volume_persistent(v)) return volume_check(state, v, VOLUME_TO_RESTORE, ret);
     return data_obstacle_set(ret, "volume_state",
                              "%.100s is a framework's persistent volume, so its tasks cannot be stopped: use --as NAME",
                              v->name);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "scheduler/state/backups/backups.h"
+#include "scheduler/state/volumes/activities.h"
 #include "scheduler/state/volumes/replicas.h"
 
 static bool is_live(const struct loss_preview *preview, const struct agent *agent) {
@@ -49,7 +50,7 @@ static bool loss_check(const struct state *state, const struct loss_preview *pre
             "%.64s still has data of this volume: run conclave volume choose %.100s --machine %.64s%s",
             holder->hostname, v->name, holder->hostname,
             volume_replicated(v) ? "" : ", or delete that data with conclave volume rm to use the backup");
-    if (v->phase != VOLUME_KEPT || v->restore_job)
+    if (v->phase != VOLUME_KEPT || volume_blockers(v, VOLUME_TO_RECOVER))
         return data_obstacle_set(ret, "blocked", "the volume is in state %s: see conclave volume show %.100s",
                                  v->restore_job ? "restoring" : volume_state_name(v), v->name);
     return true;

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "scheduler/state/points/point_change.h"
+#include "scheduler/state/volumes/activities.h"
 #include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "services/spec/service_history.h"
@@ -90,11 +91,13 @@ const char *volume_job_item_fault(const struct state *state, const struct volume
     if (job->stale) return "the masters were restored from a backup";
     if (!v || v->phase == VOLUME_REMOVING) return "the volume was removed";
     if (v->phase > VOLUME_MOVING || !uuid_same(v->mark, item->mark)) return "the volume was moved or replaced";
-    if (v->stage == STAGE_FILLING || v->stage == STAGE_EMPTYING) return "the volume is being converted";
-    if (v->unconfirmed) return "the masters were rolled back";
+    const unsigned blockers =
+        volume_blockers(v, volume_job_restores(job) ? VOLUME_TO_RUNNING_RESTORE : VOLUME_TO_RUNNING_SNAPSHOT);
+    if (blockers & ACTIVITY(CONVERTING)) return "the volume is being converted";
+    if (blockers & ACTIVITY(UNCONFIRMED)) return "the masters were rolled back";
     if (volume_job_restores(job)) return volume_persistent(v) ? "a framework has taken over the volume" : NULL;
     if (!uuid_same(v->home, item->home)) return "the volume has failed over";
-    return v->held ? "the volume is being restored" : NULL;
+    return blockers ? "the volume is being restored" : NULL;
 }
 
 /* ---- holds ---- */

@@ -9,6 +9,7 @@
 #include "scheduler/state/drain.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/services/service_steps.h"
+#include "scheduler/state/volumes/activities.h"
 #include "scheduler/state/volumes/host_paths.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "scheduler/state/volumes/ties.h"
@@ -252,9 +253,10 @@ struct obstacle volumes_obstacle(const struct state *state, const struct version
         if (agent->ephemeral && (volume ? !volume->claim_count : mount->writes))
             return (struct obstacle){OBSTACLE_EPHEMERAL, volume};
         if (volume && volume_persistent(volume)) return (struct obstacle){OBSTACLE_PERSISTENT, volume};
-        if (volume && volume->held) return (struct obstacle){OBSTACLE_HELD, volume};
+        const unsigned blockers = volume ? volume_blockers(volume, VOLUME_TO_START) : 0;
+        if (blockers & ACTIVITY(HELD)) return (struct obstacle){OBSTACLE_HELD, volume};
         if (volume && !is_usable(state, volume)) return (struct obstacle){OBSTACLE_PHASE, volume};
-        if (volume && volume->unconfirmed) return (struct obstacle){OBSTACLE_UNCONFIRMED, volume};
+        if (blockers & ACTIVITY(UNCONFIRMED)) return (struct obstacle){OBSTACLE_UNCONFIRMED, volume};
         if ((other = volume_standing_by(state, role, mount->name, agent)))
             return (struct obstacle){OBSTACLE_SECONDARY, other};
         if (volume && (other = volume_awaits_seal(state, volume))) return (struct obstacle){OBSTACLE_UNSEALED, other};

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "scheduler/state/bounds.h"
+#include "scheduler/state/volumes/activities.h"
 #include "scheduler/state/volumes/volume_change.h"
 
 _Static_assert(CAPABILITY_REPLICATES == CONCLAVE__LINK__CAPABILITY__REPLICATES, "as in link.proto");
@@ -133,7 +134,7 @@ bool replica_step_is_timely(const struct volume *volume, const Conclave__Log__Re
 }
 
 bool volume_may_swap(const struct state *state, const struct volume *v) {
-    return v->stage == STAGE_READY && v->phase <= VOLUME_MOVING && v->secondary_current && !v->unconfirmed &&
+    return v->phase <= VOLUME_MOVING && v->secondary_current && !volume_blockers(v, VOLUME_TO_FAIL_OVER) &&
            volume_secondary(state, v) && !state_volume_at(state, v->role, v->name, v->secondary);
 }
 

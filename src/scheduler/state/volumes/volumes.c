@@ -2,6 +2,7 @@
  * Everything that only reads the records of volumes. */
 #include <string.h>
 
+#include "scheduler/state/volumes/activities.h"
 #include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/volumes/volume_change.h"
 
@@ -156,8 +157,7 @@ uint64_t claim_index(const struct service *service, const struct slot *slot) {
 
 bool volume_movable(const struct volume *volume) {
     return volume->phase == VOLUME_KEPT && volume->made != VOLUME_UNMADE && !volume_broken(volume) &&
-           !volume_persistent(volume) && !volume_is_path(volume) && !volume->restore_job && !volume->held &&
-           (!volume_replicated(volume) || (volume->stage == STAGE_READY && !volume->unconfirmed && !volume->waits));
+           !volume_persistent(volume) && !volume_is_path(volume) && !volume_blockers(volume, VOLUME_TO_MOVE);
 }
 
 const struct volume *volume_awaits_seal(const struct state *state, const struct volume *volume) {
