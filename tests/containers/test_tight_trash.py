@@ -3,6 +3,7 @@
 
 import json
 import re
+import shutil
 
 import pytest
 from images import tool
@@ -12,8 +13,6 @@ from testbed import Testbed, isolate, until
 pytestmark = needs_root
 DISK_MB = 200
 VOLUME_MB = 110
-# The pauses stand for a database that loads its rows more slowly than memory can be copied.
-LOAD = f"for n in $(seq {VOLUME_MB // 5}); do dd if=/dev/zero of=/data/part$n bs=1M count=5 2>&1 || exit 1; sleep 0.1; done"
 ANYWHERE, ONLY_A1 = "node.hostname != nowhere", "node.hostname == a1"
 
 
@@ -38,7 +37,7 @@ def bed(cluster, request):
 def up(bed, stack, constraint, command="sleep 900", *flags):
     deploy = {"update_config": {"monitor": "0s"}, "placement": {"constraints": [constraint]}}
     db = {"image": "IMAGE", "command": ["sh", "-c", command], "network_mode": "none", "volumes": ["rows:/data"]}
-    db |= {"stop_signal": "SIGKILL", "restart": "always", "deploy": deploy}
+    db |= {"stop_signal": "SIGKILL", "restart": "always", "deploy": deploy, "mem_limit": "512m"}  # tmpfs counts
     done = bed.up(stack, {"services": {"db": db}, "volumes": {"rows": {}}}, *flags)
     return " ".join((done.stdout + done.stderr).split())
 
@@ -49,8 +48,12 @@ def up_on_small_disk(bed, stack, constraint):
     bed.cli("agent", "undrain", "a2")
 
 
-def load(bed, stack, word):
-    bed.shell(f"{stack}-db", f"echo {word} >/data/word; {LOAD}")
+def load(bed, stack, word, megabytes=VOLUME_MB):
+    bed.shell(f"{stack}-db", f"echo {word} >/data/word; dd if=/dev/zero of=/data/part-{word} bs=1M count={megabytes}")
+
+
+def free_mb(bed):
+    return shutil.disk_usage(bed.agents[0].dir).free >> 20
 
 
 def remove(bed, stack):
@@ -90,7 +93,9 @@ def test_a_nightly_reload_works_if_the_trash_has_nowhere_to_go(bed):
     for word in "tuesday", "wednesday":
         remove(bed, "nightly")
         said = up(bed, "nightly", ONLY_A1)
-        load(bed, "nightly", word)
+        load(bed, "nightly", word, 60)
+        until("the rest fits before the disk is full", lambda: free_mb(bed) > VOLUME_MB)
+        load(bed, "nightly", "rest", VOLUME_MB - 60)
         assert "deleted as soon as the new volume needs the space" in said
         until("the trash is gone", lambda: not points(bed, "nightly"))
     assert len(alerts(bed, "nightly")) == 2
@@ -106,18 +111,18 @@ def test_a_crash_keeps_the_trash_but_a_reported_lack_of_space_deletes_it(bed):
     until("it has crashed twice", lambda: any(len(one.read_text()) > 4 for one in starts.glob("*/mistake_rows/starts")))
     assert [row["cause"] for row in points(bed, "mistake")] == ["removal"]
 
-    up(bed, "mistake", ONLY_A1, f"fallocate -l {VOLUME_MB}M /data/part && touch /data/done && sleep 900", "-d")
-    until("the preallocation succeeds", lambda: list(starts.glob("*/mistake_rows/done")))
+    up(bed, "mistake", ONLY_A1, "echo could not extend file: No space left on device >&2; exit 1", "-d")
+    until("the trash has yielded", lambda: free_mb(bed) > VOLUME_MB)
 
 
 @pytest.mark.parametrize("bed", ["grows"], indirect=True)
 def test_a_manual_snapshot_moves_before_a_growing_volume_displaces_it(bed):
     up_on_small_disk(bed, "grows", ANYWHERE)
-    bed.shell("grows-db", "echo old >/data/word; dd if=/dev/zero of=/data/part1 bs=1M count=40")
+    load(bed, "grows", "old", 40)
     point = json.loads(bed.must("volume", "snapshot", "grows_rows", "--json"))["volumes"][0]["point"]
-    bed.shell("grows-db", "echo new >/data/word; dd if=/dev/zero of=/data/part2 bs=1M count=88")
+    load(bed, "grows", "new", 88)
     assert [row["id"] for row in until("the snapshot has moved", lambda: has_moved(bed, "grows"))] == [point]
 
-    bed.shell("grows-db", "rm /data/part?")
+    bed.shell("grows-db", "rm /data/part-*")
     bed.cli("volume", "restore", "grows_rows")
     assert bed.shell("grows-db", "cat /data/word").stdout == "old\n"

@@ -168,8 +168,12 @@ static bool evict(struct volumes *v, const struct point_demand *demand) {
     return victim_evict(v, victim_find(v, demand, true));
 }
 
+bool point_may_be_evicted(const struct volumes *v, const struct stored_point *point) {
+    return is_evictable(v, point, &(struct point_demand){.emergency = true}) && !background_is_deleting(v->background);
+}
+
 bool point_evict(struct volumes *v, struct stored_point *point) {
-    return is_evictable(v, point, &(struct point_demand){.emergency = true}) && victim_evict(v, point);
+    return point_may_be_evicted(v, point) && victim_evict(v, point);
 }
 
 /* Points of a lower rank go first, and make a move unnecessary for now. */

@@ -70,7 +70,9 @@ void trash_describe_replica(void *ctx, const struct replica_view *view, bool ima
 
 void point_sizes_run(struct volumes *v);
 void point_sizes_stop(struct volumes *v);
-/* Starts to delete the point for its space, unless it is in use. */
+/* Whether the point is not in use, and no earlier deletion may yet free enough. */
+bool point_may_be_evicted(const struct volumes *v, const struct stored_point *point);
+/* If that is so, starts to delete the point for its space. */
 bool point_evict(struct volumes *v, struct stored_point *point);
 /* Returns the only copy that running tasks would displace first, unless there are other points to evict; or NULL. */
 struct stored_point *point_eviction_next(const struct volumes *v);

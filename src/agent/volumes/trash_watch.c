@@ -2,6 +2,7 @@
 #include "agent/volumes/trash_watch.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -10,6 +11,7 @@
 
 #include "agent/common/disk_room.h"
 #include "agent/common/disk_usage.h"
+#include "agent/common/freezer.h"
 #include "agent/store/task_dir.h"
 #include "agent/volumes/disk/directories.h"
 #include "agent/volumes/point_space.h"
@@ -19,6 +21,8 @@
 #define FASTEST_WRITE (4u << 20) /* bytes per millisecond */
 #define LOOK_MIN_MS   5
 #define LOOKAHEAD_MS  2000 /* for a deletion to overtake the writer */
+#define FREEZE_MS     250
+#define LEAD_BYTES    (256u << 20)
 #define WALK_US       2000 /* Beyond that, the last complete measurement counts. */
 #define DECISION_MS   1500 /* for the leader to order a move */
 #define MOVE_WAIT_MS  10000
@@ -95,6 +99,30 @@ static uint64_t volume_bytes_now(const struct volume *volume) {
     return is_whole || !volume->measured ? bytes : MAX(bytes, volume->bytes);
 }
 
+static void writers_freeze(const struct volume *volume, bool frozen) {
+    for (const struct instance *task = NULL; (task = claims_next_writer(volume, task));)
+        if (claim_pause(task)->group) (void)freezer_set(claim_pause(task)->group, frozen);
+}
+
+static bool any_is_captured(const struct volumes *v) {
+    for (size_t i = 0; i < v->n; i++)
+        if (v->table[i]->capturing) return true;
+    return false;
+}
+
+/* A writer can be faster than the deletion, so it is frozen until that has a lead. The loop blocks meanwhile, which
+ * keeps snapshots away from the freezer. If the agent dies here, its successor thaws the task. */
+static void predecessor_evict(struct volume *volume, struct stored_point *point, uint64_t free_bytes, bool is_urgent) {
+    const uint64_t wanted = free_bytes + MIN(point->metadata->own_bytes / 2, LEAD_BYTES);
+    const uint64_t end_ms = clock_mono_ms() + FREEZE_MS;
+    const bool freezes = is_urgent && !any_is_captured(volume->owner) && point_may_be_evicted(volume->owner, point);
+    if (freezes) writers_freeze(volume, true);
+    const bool is_deleting = point_evict(volume->owner, point);
+    while (freezes && is_deleting && disk_room_of(volume->place.work_fd).bytes < wanted && clock_mono_ms() < end_ms)
+        (void)poll(NULL, 0, 1);
+    if (freezes) writers_freeze(volume, false);
+}
+
 static void on_timer(uv_timer_t *timer);
 
 /* The volume must have taken half of the space itself, so that the writes of other roles delete nothing early. */
@@ -112,11 +140,12 @@ static void look(struct trash_watch *w, bool reads_output) {
         struct stored_point *point = volume->writers ? predecessor_find(volume) : NULL;
         if (!point) continue;
         is_watched = true;
-        if (is_filling && volume_bytes_now(volume) >= room.bytes) (void)point_evict(w->owner, point);
+        if (is_filling && volume_bytes_now(volume) >= room.bytes)
+            predecessor_evict(volume, point, room.bytes, room.bytes < expected);
         for (const struct instance *task = NULL; reads_output && (task = claims_next_writer(volume, task));)
             trash_watch_output(volume, task);
     }
-    if (is_watched) (void)uv_timer_start(&w->timer, on_timer, MAX(room.bytes / 2 / FASTEST_WRITE, LOOK_MIN_MS), 0);
+    if (is_watched) (void)uv_timer_start(&w->timer, on_timer, MAX(room.bytes / 4 / FASTEST_WRITE, LOOK_MIN_MS), 0);
 }
 
 static void on_timer(uv_timer_t *timer) {
