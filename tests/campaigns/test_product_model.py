@@ -8,8 +8,11 @@ from command_table import changing_commands, commands, names_in
 from product.catalog import ACTIONS, EXCLUDED, FAULTS
 from product.model import Fact, Outcome, Violation
 from product.plan import draw
+from product.profiles import PROFILES
 from product.remedies import check_text
 from product.shrink import shrink
+from product.tight import runner as tight
+from product.tight.ledger import MANUAL, Contents, Ledger, Promise
 
 
 def test_every_changing_command_is_an_action_or_has_a_reason():
@@ -30,6 +33,44 @@ def test_the_seeds_reach_every_action_and_fault():
     rounds = [one for seed in range(100) for one in draw(seed, 60).rounds]
     assert {step.name for one in rounds for step in one.steps} == set(ACTIONS)
     assert {one.fault.name for one in rounds if one.fault} == set(FAULTS)
+
+
+@pytest.mark.parametrize("profile", PROFILES.values(), ids=PROFILES)
+def test_every_third_seed_has_tight_disks_unless_the_options_decide(profile):
+    def is_tight(seed, only=(), without=()):
+        return isinstance(profile.draw(seed, 20, only, without), tight.TightPlan)
+
+    assert [seed for seed in range(1, 10) if is_tight(seed)] == [3, 6, 9]
+    assert is_tight(1, only=["tight-disks"]) and is_tight(1, only=["tight-restore"])
+    assert not is_tight(3, only=["deploy"]) and not is_tight(3, without=["tight-disks"])
+
+
+def test_the_tight_seeds_reach_every_action_and_fault():
+    rounds = [one for seed in range(20) for one in tight.draw(seed, 60, (), (), is_replicated=True).rounds]
+    assert {step.name for one in rounds for step in one.steps} == set(tight.ACTIONS)
+    assert {one.fault.name for one in rounds if one.fault} == set(tight.FAULTS)
+
+
+def test_restored_data_must_be_as_fresh_as_its_restore_point_says():
+    ledger, monday, tuesday = Ledger(), Contents(("1",)), Contents(("1", "2"))
+    ledger.record(monday, 100)
+    ledger.record(tuesday, 200)
+    ledger.check_freshness(monday, 150)
+    ledger.check_freshness(tuesday, 900)
+    with pytest.raises(Violation, match="freshness"):
+        ledger.check_freshness(monday, 210)
+    with pytest.raises(Violation, match="data"):
+        ledger.check_freshness(Contents(("2",)), 150)
+
+
+def test_a_promised_restore_point_must_exist_and_have_its_data():
+    ledger, promise = Ledger(), Promise(MANUAL, Contents(("1",), 5, 7), "h1")
+    ledger.promises["a"] = promise
+    ledger.check_promise("a", Contents(("1",), 5, 7))
+    with pytest.raises(Violation, match="only-copy"):
+        ledger.check_promise("a", Contents(("1",), 5, 8))
+    assert not ledger.take_missing(["a", "b"])
+    assert ledger.take_missing(["b"]) == {"a": promise}
 
 
 @pytest.mark.parametrize(

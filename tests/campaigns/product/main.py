@@ -27,8 +27,9 @@ from results import RUNS, prefer_to_compilers, run_parts, summarize
 from product.model import RULES
 from product.profiles import PROFILES
 from product.shrink import shrink
+from product.tight import runner as tight
 
-NAMES = {name: profile.names for name, profile in PROFILES.items()}
+NAMES = {name: profile.names for name, profile in PROFILES.items()} | {"tight": tight.NAMES}
 SHORT = """--fresh --seed 1 --actions 6 --only deploy,scale,one-off-read,wrong-role,config-file,killed-process
     --without setup,slow-db,db2""".split()
 Options = argparse.Namespace
@@ -51,7 +52,7 @@ def positive(text: str) -> int:
 
 
 def parse() -> Options:
-    epilog = " ".join(f"Names in the {kind} profile: {', '.join(listed)}." for kind, listed in NAMES.items())
+    epilog = " ".join(f"Names for {kind} seeds: {', '.join(listed)}." for kind, listed in NAMES.items())
     parser = argparse.ArgumentParser(prog="./dev campaign product", description=__doc__, epilog=epilog)
     add = parser.add_argument
     add("--seed", type=int, default=1, metavar="N", help="the first seed (default: 1)")

@@ -7,7 +7,10 @@ from collections.abc import Callable, Hashable
 
 from product.applications import Application, Release
 
-RULES = ("data", "success", "order", "completion", "truth", "availability", "remedies", "separation", "cleanup")
+RULES = (
+    *("data", "success", "order", "completion", "truth", "availability", "remedies", "separation", "cleanup"),
+    *("only-copy", "freshness", "turns"),
+)
 
 
 class Violation(Exception):

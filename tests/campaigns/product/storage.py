@@ -20,11 +20,15 @@ class Storage:
         self.bed, self.target, self.key_file = bed, Directory(bed.where / "storage"), bed.where / "recovery-key"
         self.lock = threading.Lock()  # One action at a time, because a run expires the backup that another has chosen.
 
-    def install(self, roles: Iterable[str]) -> None:
+    def create(self, roles: Iterable[str]) -> None:
         """Creates the repositories with a cheap key, because each restic call would otherwise take half a second."""
         self.key_file.write_text(KEY)
         for role in None, *roles:
             cheap_repository.create(self.target.root / repository_name(role), password(KEY, role))
+
+    def install(self, roles: Iterable[str]) -> None:
+        """Also installs restic on hosts that have their own root file system."""
+        self.create(roles)
         program = shutil.copy("/usr/bin/restic", self.bed.where)
         for machine in self.bed.hosts.machines:
             machine.run(f"ln -sf {program} /usr/bin/restic; chown -R conclave {self.target.root}")

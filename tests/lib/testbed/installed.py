@@ -138,6 +138,10 @@ class InstalledMachine(Machine):
         if self.is_on:
             self.run(f"systemctl start --no-block conclave-{process}")
 
+    def resize_disk(self, megabytes: int) -> None:
+        self._disk.size = f"{megabytes}M"
+        self.free_disk()
+
     def fill_disk(self) -> None:
         self._is_full = True
         self._disk.fill()

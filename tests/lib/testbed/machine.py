@@ -53,11 +53,9 @@ class SavedDisk:
 class MemoryDisk:
     """A private tmpfs, so that filling it cannot affect the test machine."""
 
-    SIZE = "16G"
-
     def __init__(self, path: Path) -> None:
         assert path.is_mount(), f"{path} is not a file system of its own"
-        self.path = path
+        self.path, self.size = path, "16G"
         self.free()
 
     def _resize(self, size: str) -> int:
@@ -73,7 +71,7 @@ class MemoryDisk:
         wait_until(f"{self.path} is full", PATIENCE, shrink)
 
     def free(self) -> None:
-        assert self._resize(self.SIZE) == 0, f"cannot resize {self.path}"
+        assert self._resize(self.size) == 0, f"cannot resize {self.path}"
 
 
 def replace_contents(target: Path, source: Path) -> None:

@@ -146,18 +146,25 @@ class Runner:
             remedies.check_advice(trial)
 
 
-def run_plan(plan: Plan, where: pathlib.Path, old_program: str, keep_going: bool) -> dict[str, Any]:
-    build_image(where)
-    linux = list(KERNELS)[plan.seed % 2]
-    hosts = functools.partial(Guests, linux=linux, disk_mb=DISK_MB)
+def linux_of(plan: Plan) -> str:
+    return list(KERNELS)[plan.seed % 2]
+
+
+def guest_testbed(plan: Plan, where: pathlib.Path, disk_mb: int) -> Testbed:
+    hosts = functools.partial(Guests, linux=linux_of(plan), disk_mb=disk_mb)
     timers = () if plan.default_timers else SHORT_TIMERS
     bed = Testbed(where / "cluster", 3, plan.agents, tls=True, hosts=hosts, master_flags=timers)
     for index, machine in enumerate(bed.machines, plan.seed):
         machine.guest.pin(index)
-    with bed:
+    return bed
+
+
+def run_plan(plan: Plan, where: pathlib.Path, old_program: str, keep_going: bool) -> dict[str, Any]:
+    build_image(where)
+    with guest_testbed(plan, where, DISK_MB) as bed:
         trial = Trial(plan, bed, where, old_program)
         trial.patience = PATIENCE
-        trial.note(f"# The agents run Linux {linux}.")
+        trial.note(f"# The agents run Linux {linux_of(plan)}.")
         runner = Runner(trial, keep_going)
         try:
             runner.run()

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The database of the DRBD profile. It uses threads, because fork is slow in a guest.
+/* The database of the DRBD profile and of tight disks. It uses threads, because fork is slow in a guest.
  *
  *   store serve PORT RELEASE  serves the volume at /data, with the line protocol of part.c
  *   store read FILE...        succeeds if every file is readable
  *
  * Requests: "put N" syncs a row, and "rows" lists them. "fill" uses up the volume's free space, and "trim" releases it.
  * "flush" starts threads that call fsync in a loop for a short time. "info" returns the release, an ID of this process,
- * the size of the file system in MiB, and the number of those threads that have not finished. */
+ * the size of the file system in MiB, and the number of those threads that have not finished.
+ *
+ * "load MB STAMP" overwrites a table of that size in place, and "table" returns its size and a checksum. "allocate MB"
+ * preallocates a temporary file. "sparse MB" sets the size of a file that has no data. */
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -23,7 +26,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { FLUSH_THREADS = 8, FLUSH_CALLS = 200, MIB = 1 << 20 };
+enum { FLUSH_THREADS = 8, FLUSH_CALLS = 200, MIB = 1 << 20, GROWTH_MB_PER_SECOND = 40 };
 
 static const char *release;
 static struct timespec started;
@@ -60,6 +63,48 @@ static bool fill(void) {
     return is_full;
 }
 
+static bool load_table(off_t size, int stamp) {
+    static char block[MIB];
+    int table = open("/data/table", O_WRONLY | O_CREAT, 0644);
+    if (table < 0) return false;
+    const off_t previous_size = lseek(table, 0, SEEK_END);
+    off_t offset = 0;
+    memset(block, stamp, sizeof block);
+    for (; offset < size && pwrite(table, block, sizeof block, offset) == MIB; offset += MIB)
+        if (offset >= previous_size) usleep(1000000 / GROWTH_MB_PER_SECOND);
+    const bool is_loaded = offset == size && ftruncate(table, size) == 0 && fsync(table) == 0;
+    close(table);
+    return is_loaded;
+}
+
+static bool describe_table(int client) {
+    int table = open("/data/table", O_RDONLY | O_CREAT, 0644);
+    if (table < 0) return false;
+    unsigned megabytes = 0, checksum = 0;
+    for (unsigned char stamp; pread(table, &stamp, 1, (off_t)megabytes * MIB) == 1; megabytes++)
+        checksum = 31 * checksum + stamp;
+    close(table);
+    return dprintf(client, "%u %u ", megabytes, checksum) > 0;
+}
+
+static bool allocate(off_t size) {
+    int file = open("/data", O_WRONLY | O_TMPFILE, 0644);
+    if (file < 0) return false;
+    const int error = posix_fallocate(file, 0, size);
+    close(file);
+    if (error) dprintf(STDERR_FILENO, "cannot allocate a file: %s\n", strerror(error));
+    errno = error;
+    return !error;
+}
+
+static bool resize_sparse_file(off_t size) {
+    int file = open("/data/sparse", O_WRONLY | O_CREAT, 0644);
+    if (file < 0) return false;
+    const bool is_resized = ftruncate(file, size) == 0 && fsync(file) == 0;
+    close(file);
+    return is_resized;
+}
+
 static bool send_rows(int client) {
     char block[4096];
     for (off_t offset = 0;;) {
@@ -76,6 +121,12 @@ static bool respond(int client, const char *request) {
     if (!strcmp(request, "flush\n")) return start_flushing();
     if (!strcmp(request, "fill\n")) return fill();
     if (!strcmp(request, "trim\n")) return unlink("/data/ballast") == 0 || access("/data/ballast", F_OK) != 0;
+    if (!strcmp(request, "table\n")) return describe_table(client);
+    char *rest = NULL;
+    const off_t bytes = (off_t)strtoul(request + strcspn(request, " "), &rest, 10) * MIB;
+    if (!strncmp(request, "load ", 5)) return load_table(bytes, (int)strtoul(rest, NULL, 10));
+    if (!strncmp(request, "allocate ", 9)) return allocate(bytes);
+    if (!strncmp(request, "sparse ", 7)) return resize_sparse_file(bytes);
     struct statvfs usage;
     if (fstatvfs(rows, &usage)) return false;
     unsigned long size = usage.f_blocks * usage.f_frsize / MIB;
