@@ -43,7 +43,8 @@ def prune_to(site, *kept):
     """Backs up twice, so that a prune follows. It must keep only the latest backup and these."""
     back_up(site)
     site.run_and_prune()
-    until("the other backups expire", lambda: site.points("rows")[1:] == list(kept))
+    until("the other backups expire", lambda: set(site.points("rows")[1:]) <= set(kept))
+    assert site.points("rows")[1:] == list(kept)
 
 
 def test_the_last_full_backup_of_a_shrunk_volume_is_held_until_its_release(site):
@@ -89,6 +90,12 @@ def test_a_long_upload_does_not_delay_another_team_on_its_machine(site):
     site.cli("volume", "rm", "--purge", "posts", "--role", "blog")
 
 
+def test_the_saved_output_of_setup_is_a_key_file(site):
+    saved = site.where / "setup.txt"
+    saved.write_text(f"backups go to {site.target.url}\n\nRecovery key: {site.key}\n\nStore the key.\n")
+    site.cli("backup", "setup", site.target.url, "--key-file", saved, "--no-run")
+
+
 def test_a_host_without_a_cluster_lists_the_backups_with_the_saved_output_of_setup(site):
     saved = site.where / "setup.txt"
     site.cli("backup", "run")
@@ -128,12 +135,15 @@ def test_a_restore_names_a_newer_secret_and_the_command_that_brings_back_the_mat
     assert "secret" not in site.text(*restore)
 
     set_password(site, "second")
-    site.cli(*advice(site.text(*restore), "stack rollback"), "--yes")
+    warning = site.text(*restore)
+    assert "secret" in warning
+    site.cli(*advice(warning, "stack rollback"), "--yes")
     site.shell("shop-db", "cmp /run/secrets/password /data/password")
     assert "secret" not in site.text(*restore)
 
 
 def test_the_status_and_the_checks_name_the_images_that_only_a_registry_has(site):
+    assert site.image in site.text("backup", "test", "shop", *ROLE)
     [needed] = site.get("backups/status")["dependencies"]
     assert (needed["kind"], needed["name"]) == ("image", site.image)
     assert site.image in site.must("backup", "status")

@@ -59,20 +59,38 @@ def free_mb(site):
 
 
 @pytest.mark.parametrize("site", ["third"], indirect=True)
-def test_a_volume_of_a_third_of_its_disk_is_backed_up_every_time_and_a_second_restore_keeps_the_undo(site):
-    monday = back_up(site, "third", 33, "monday")
-    site.cli("backup", "pin", "third")
-    tuesday = back_up(site, "third", 33, "tuesday")
-    write(site, "third", 33, "wednesday")
+def test_a_volume_of_a_third_of_its_disk_is_backed_up_every_time(site):
+    assert len({back_up(site, "third", 33, word) for word in "abc"}) == 3
 
-    restore = "volume", "restore", "third", "--from"
+
+@pytest.fixture
+def longer_retention(site):
+    site.cli("backup", "setup", "--keep-last=9")
+    yield
+    site.cli("backup", "setup", "--keep-last=1", "--yes")
+
+
+@pytest.mark.parametrize("site", ["twice"], indirect=True)
+def test_a_second_restore_keeps_the_undo_of_the_first(site, longer_retention):
+    def back_up_without_spare(word):
+        backup = back_up(site, "twice", 33, word)
+        for spare in site.points("twice", "snapshot"):
+            site.cli("volume", "rm", "--purge", "twice", "--point", spare, status=None)  # The agent may be faster.
+        site.await_cleanup()
+        return backup
+
+    monday, tuesday = map(back_up_without_spare, ("monday", "tuesday"))
+    write(site, "twice", 33, "wednesday")
+
+    restore = "volume", "restore", "twice", "--from"
     undo = re.search(r"to undo this, run: conclave (.*)", site.text(*restore, monday))[1].split()
-    assert "--evict" in site.text(*restore, tuesday, status=1)
-    assert site.word("third") == "monday"
+    second = site.cli(*restore, tuesday, status=None)
+    assert undo[-1] in site.points("twice", "replaced")
+    assert second.returncode == 1 and "--evict" in second.stderr and site.word("twice") == "monday"
     site.cli(*undo)
-    assert site.word("third") == "wednesday"
+    assert site.word("twice") == "wednesday"
     site.cli(*restore, tuesday, "--evict")
-    assert site.word("third") == "tuesday"
+    assert site.word("twice") == "tuesday"
 
 
 @pytest.mark.parametrize("site", ["small"], indirect=True)
@@ -100,7 +118,9 @@ def test_the_restores_of_one_role_leave_the_snapshot_of_another(site):
     theirs, ours = snapshot(site, "theirs"), snapshot(site, "busy")
 
     restore = "volume", "restore", "busy", "--from", ours
-    assert [site.cli(*restore, status=None).returncode for _ in range(5)][-1] == 1
+    statuses = [site.cli(*restore, status=None).returncode for _ in range(5)]
+    assert theirs in site.points("theirs", "snapshot")
+    assert statuses[-1] == 1
     for _ in range(2):
         site.cli(*restore, "--evict")
     assert theirs in site.points("theirs", "snapshot") and ours in site.points("busy", "snapshot")
