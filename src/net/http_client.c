@@ -25,6 +25,7 @@ struct http_client {
     uv_connect_t connect;
     uv_timer_t timer;
     unsigned timeout_ms, connect_ms;
+    int window_bytes;
     size_t bytes_per_s;
     uint64_t resume_us;   /* loop time before which no further piece is read */
     struct tls_conn *tls; /* NULL: plain HTTP */
@@ -203,6 +204,7 @@ static void connect_to(struct http_client *c, const struct sockaddr *to) {
     c->holds++;
     int rc = uv_tcp_connect(&c->connect, &c->stream.tcp, to, on_connected);
     if (rc) not_connected(c, rc);
+    if (rc == 0 && c->window_bytes) (void)uv_recv_buffer_size((uv_handle_t *)&c->stream.tcp, &c->window_bytes);
 }
 
 static void connect_next(struct http_client *c) {
@@ -257,6 +259,7 @@ struct http_client *http_client_start(struct net *net, const struct http_client_
                               .net = net,
                               .timeout_ms = r->timeout_ms,
                               .connect_ms = r->connect_ms,
+                              .window_bytes = r->window_bytes,
                               .piece = r->piece,
                               .bytes_per_s = r->bytes_per_s,
                               .done = done,

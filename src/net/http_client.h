@@ -18,6 +18,7 @@ struct http_client_request { /* it is copied */
     size_t body_len;
     unsigned timeout_ms; /* for the whole answer, or for each piece */
     unsigned connect_ms; /* for the connection and its handshake; 0: they count towards timeout_ms */
+    int window_bytes;    /* not 0: about this much of the answer is in flight, so that it fills no queue on the path */
     size_t answer_bytes_max;
     struct tls *tls;          /* not NULL: HTTPS with our certificate, */
     struct tls_expect expect; /* to a server whose certificate says this; all zero: any master */

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A resync leaves enough of a slow link to the application, and takes all of it when the volume is idle."""
+"""A resync or a mirror leaves enough of a slow link to the application. An idle volume resyncs at full speed."""
 import re
 import statistics
 import time
@@ -9,6 +9,7 @@ from keeper import VOLUME, Keeper
 from marks import needs_root
 from meters import volume_path
 from stage import drbd, say, sides, until, volume
+from uml.agent_host import WORK
 from uml.site import Site, running
 
 pytestmark = needs_root
@@ -71,3 +72,25 @@ def test_commits_stay_fast_during_a_resync_at_100_mbit(tmp_path):
             assert idle_rate >= LINK_MB * 2 / 3
         say(f"the resync without the slow link: {resync_mb_per_second(primary, 768):.1f} MB/s")
         assert sides(site, VOLUME) == (primary, secondary)
+
+
+def test_commits_stay_fast_while_a_snapshot_is_mirrored_at_100_mbit(tmp_path):
+    with running(Site(tmp_path / "site", masters=1, machines=2)) as site:
+        Keeper(site).up("{x-replicated: true, x-size: 512M}")
+        primary, secondary = sides(site, VOLUME)
+        path, program = volume_path(primary), Path(__file__).resolve().with_name("commit_times.py")
+        primary.run(f"yes | dd of={path}/ballast bs=1M count=300 iflag=fullblock conv=fsync", 300)
+
+        def fetched_mb():
+            files = f"{WORK}/volumes/*/.@points/new-*/data/ballast"
+            return int(secondary.run(f"du -m {files} 2>/dev/null || echo 0").split()[0])
+
+        with site.lan.slow(secondary.name, "100mbit"):
+            primary.run(f"python3 -S {program} {path}/log /run/commits >/dev/console 2>&1 &")
+            usual = commit_times(primary)
+            site.do("volume", "snapshot", VOLUME)
+            before = until("the mirror is being fetched", fetched_mb)
+            during = commit_times(primary)
+            say(f"fetched beside them: {(megabytes := fetched_mb())} MB")
+            assert statistics.mean(during) <= 3 * statistics.mean(usual)
+            assert megabytes > before, "the transfer did not last for the whole measurement"

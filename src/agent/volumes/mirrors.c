@@ -164,6 +164,7 @@ static int download_start(struct mirrors *m, const MirrorOrder *order, struct er
                                            .token = order->token.data,
                                            .point = m->point,
                                            .purpose = DISK_FOR_OTHER,
+                                           .is_background = !order->moves,
                                            .verify_ms = order->point->bytes / VERIFY_BYTES_PER_MS,
                                            .give_up_ms = SOURCE_SILENCE_MS};
     m->receiver = receiver_start(m->volume, &source, &events, m);

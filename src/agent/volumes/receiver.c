@@ -23,6 +23,8 @@
 #define PROGRESS_MS    500
 #define LOG_PAUSE_MS   30000
 
+#define BACKGROUND_WINDOW_BYTES (32 << 10) /* queues 3 ms at 100 Mbit/s, and still carries 1 Gbit/s in a LAN */
+
 struct receiver {
     struct volumes *owner;
     const struct volume *volume;
@@ -30,6 +32,7 @@ struct receiver {
     void *ctx;
     char source[ADDRESS_TEXT_MAX], target[64], token[33];
     enum disk_purpose purpose;
+    int window_bytes;
     struct tls_expect expect; /* role TLS_NOBODY: the source has no TLS */
     bool bad_certificate;
     struct http_client *client;
@@ -154,6 +157,7 @@ static void on_timer(uv_timer_t *timer) {
                                                 .field_n = 1,
                                                 .timeout_ms = r->silence_ms,
                                                 .connect_ms = CONNECT_MS,
+                                                .window_bytes = r->window_bytes,
                                                 .tls = r->expect.role ? v->options.tls : NULL,
                                                 .expect = r->expect,
                                                 .answer_bytes_max = 1024,
@@ -193,6 +197,7 @@ struct receiver *receiver_start(struct volume *volume, const struct receiver_sou
                            .heard_ms = clock_mono_ms()};
     (void)snprintf(r->source, sizeof r->source, "%s", source->address);
     r->purpose = source->purpose;
+    r->window_bytes = source->is_background ? BACKGROUND_WINDOW_BYTES : 0;
     if (source->point)
         (void)snprintf(r->target, sizeof r->target, VOLUME_STREAM_PATH "?point=" POINT_NAME_FORMAT, source->point);
     hex16_text(source->token, r->token);

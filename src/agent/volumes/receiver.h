@@ -22,6 +22,7 @@ struct receiver_source {
     const uint8_t *token;
     uint64_t point; /* 0: the token's volume */
     enum disk_purpose purpose;
+    bool is_background;  /* it must not delay the writes of replicated volumes, which share the link */
     uint64_t verify_ms;  /* how long the source may take to verify the data before it responds */
     uint64_t give_up_ms; /* without a response; 0: never */
 };
