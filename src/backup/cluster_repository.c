@@ -275,6 +275,31 @@ static int contents_load(struct restic *r, Conclave__Backup__Result *result) {
     return rc;
 }
 
+/* Reads the latest manifest that knew all pins and holds, and those after it. */
+static int kept_volumes_load(struct restic *r, Conclave__Backup__Result *result) {
+    bool is_complete = false;
+    int rc = 0;
+    for (size_t e = 0; !rc && !is_complete && e < result->n_entries; e++) {
+        Conclave__Backup__Manifest *manifest = NULL;
+        struct arena arena;
+        arena_init(&arena, BACKUP_MANIFEST_ARENA_BYTES);
+        rc = manifest_load(r, result->entries[e]->snapshot, &arena, &manifest);
+        if (!rc && manifest->n_kept_volumes) {
+            const size_t size = result->n_kept_volumes * sizeof(void *);
+            result->kept_volumes =
+                arena_grow(r->arena, result->kept_volumes, size, size + manifest->n_kept_volumes * sizeof(void *));
+            for (size_t i = 0; result->kept_volumes && i < manifest->n_kept_volumes; i++)
+                result->kept_volumes[result->n_kept_volumes++] =
+                    backup_message_copy(&manifest->kept_volumes[i]->base, r->arena);
+        }
+        is_complete = !rc && !manifest->kept_incomplete;
+        arena_done(&arena);
+    }
+    if (!r->arena->error) return rc;
+    result->n_kept_volumes = 0;
+    return restic_fail(r, FAILURE(OTHER), "out of memory");
+}
+
 static int volumes_pack(struct restic *r, Conclave__Backup__Result *result) {
     ProtobufCBinaryData *packed = arena_alloc(r->arena, result->n_volumes * sizeof *packed);
     if (!packed) return restic_fail(r, FAILURE(OTHER), "out of memory");
@@ -304,7 +329,9 @@ static int expired_prune(struct restic *r, size_t count, Conclave__Backup__Resul
 int cluster_repository_retain(struct restic *r, Conclave__Backup__Result *result) {
     const Conclave__Backup__Request *request = r->request;
     int rc = writer_begin(r, LISTING_COMPLETE, request->cluster, request->incarnation, result);
+    if (!rc && request->list_kept) rc = kept_volumes_load(r, result);
     if (rc) return rc;
+    CHECK(!request->list_kept || !request->prune); /* The manifests are the only record of those pins. */
     size_t total = result->n_entries;
     if (request->retention) result->n_entries = backup_retention_select(request->retention, result->entries, total);
     rc = contents_load(r, result);

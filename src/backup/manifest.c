@@ -24,18 +24,23 @@ static bool digest_valid(const char *digest) {
            backup_snapshot_valid(digest + strlen(DIGEST_PREFIX));
 }
 
+static bool volume_valid(const Conclave__Backup__Volume *volume) {
+    return volume && volume->point && role_valid(volume->point->role) && id_valid(volume->point->volume) &&
+           backup_snapshot_valid(volume->snapshot);
+}
+
 static int manifest_check(const Conclave__Backup__Manifest *manifest, struct err *err) {
     uint8_t cluster[16];
     int rc = format_check(&manifest_format, manifest->format, err);
     if (rc) return rc;
     if (!manifest->cluster || !hex16_parse(manifest->cluster, cluster))
         return err_set(err, ERR_PARSE, "the manifest has an invalid cluster ID");
-    for (size_t i = 0; i < manifest->n_volumes; i++) {
-        const Conclave__Points__Point *point = manifest->volumes[i]->point;
-        if (!point || !role_valid(point->role) || !id_valid(point->volume) ||
-            !backup_snapshot_valid(manifest->volumes[i]->snapshot))
+    for (size_t i = 0; i < manifest->n_volumes; i++)
+        if (!volume_valid(manifest->volumes[i]))
             return err_set(err, ERR_PARSE, "volume %zu of the manifest has an invalid role, name or snapshot", i + 1);
-    }
+    for (size_t i = 0; i < manifest->n_kept_volumes; i++)
+        if (!volume_valid(manifest->kept_volumes[i]->volume))
+            return err_set(err, ERR_PARSE, "pin %zu of the manifest has an invalid role, name or snapshot", i + 1);
     for (size_t i = 0; i < manifest->n_images; i++) {
         const Conclave__Backup__Image *image = manifest->images[i];
         if (!role_valid(image->role) || !digest_valid(image->digest) || !backup_snapshot_valid(image->snapshot))
@@ -68,6 +73,8 @@ int backup_manifest_print(const Conclave__Backup__Manifest *manifest, struct buf
     Conclave__Backup__Manifest *copy = backup_message_copy(&manifest->base, &arena);
     for (size_t i = 0; copy && i < copy->n_volumes; i++)
         copy->volumes[i]->repository = repository_of(copy->volumes[i]->point->role, &arena);
+    for (size_t i = 0; copy && i < copy->n_kept_volumes; i++)
+        copy->kept_volumes[i]->volume->repository = repository_of(copy->kept_volumes[i]->volume->point->role, &arena);
     for (size_t i = 0; copy && i < copy->n_images; i++)
         copy->images[i]->repository = repository_of(copy->images[i]->role, &arena);
     rc = copy ? arena.error : ERR_LIMIT;

@@ -34,6 +34,7 @@ struct backup_worker {
     struct arena arena;
     const Conclave__Backup__Result *result; /* in the arena */
     void (*on_progress)(void *ctx, uint64_t bytes);
+    void (*on_slowness)(void *ctx, const char *reason);
     void (*on_result)(void *ctx, const Conclave__Backup__Result *result);
     void *ctx;
 };
@@ -101,7 +102,8 @@ static bool reports_dispatch(struct backup_worker *w) {
         if (!report) return false;
         w->result = report->result;
         if (w->result) return false;
-        if (w->on_progress) w->on_progress(w->ctx, report->progress_bytes);
+        if (w->on_slowness && report->slowness) w->on_slowness(w->ctx, report->slowness);
+        if (w->on_progress && report->has_progress_bytes) w->on_progress(w->ctx, report->progress_bytes);
         arena_done(&w->arena);
         buf_consume(&w->incoming, sizeof(uint32_t) + len);
     }
@@ -175,6 +177,7 @@ static struct backup_worker *worker_new(const struct backup_worker_options *opti
                                 .fd = -1,
                                 .deadline_ms = options->deadline_ms,
                                 .on_progress = options->on_progress,
+                                .on_slowness = options->on_slowness,
                                 .on_result = options->on_result,
                                 .ctx = options->ctx};
     buf_init(&w->outgoing, WORKER_FRAME_MAX);
@@ -238,5 +241,6 @@ void backup_worker_stop(struct backup_worker *worker) {
     if (!worker) return;
     backup_worker_cancel(worker);
     worker->on_progress = NULL;
+    worker->on_slowness = NULL;
     worker->on_result = NULL;
 }

@@ -25,7 +25,8 @@ struct backup_worker_options {
     const char *command; /* a hidden command that calls backup_worker_serve; NULL: BACKUP_WORKER_COMMAND */
     const int *fds;      /* borrowed; the request can name them as /proc/self/fd/3 and so on */
     size_t fd_count;
-    void (*on_progress)(void *ctx, uint64_t bytes); /* optional; at most once a second; see monitor.h */
+    void (*on_progress)(void *ctx, uint64_t bytes);     /* optional; at most once a second; see monitor.h */
+    void (*on_slowness)(void *ctx, const char *reason); /* optional; an upload will take very long */
     /* Called once, after the worker has exited for any reason. The result is valid only during the call, and the
      * worker then frees itself. */
     void (*on_result)(void *ctx, const Conclave__Backup__Result *result);

@@ -16,6 +16,7 @@
 
 #include "backup/operation.h"
 #include "backup/scratch.h"
+#include "backup/sparse_files.h"
 #include "backup/worker.h"
 #include "backup/worker_protocol.h"
 #include "base/check.h"
@@ -113,6 +114,15 @@ static bool on_tick(void *ctx, uint64_t bytes) {
     return !watchdog_expired(progress->watchdog);
 }
 
+static void slowness_report(const Conclave__Backup__Request *request) {
+    Conclave__Backup__Report report = CONCLAVE__BACKUP__REPORT__INIT;
+    char text[SPARSE_TEXT_BYTES];
+    if (request->operation != CONCLAVE__BACKUP__OPERATION__UPLOAD || !request->directory) return;
+    for (size_t i = 0; !report.slowness && i < request->n_names; i++)
+        if (sparse_files_describe(request->directory, request->names[i], text)) report.slowness = text;
+    if (report.slowness) (void)report_send(&report);
+}
+
 /* Priorities belong to threads, so restic inherits these and the watchdog keeps its own. */
 static void process_configure(void) {
     (void)prctl(PR_SET_NAME, "conclave-backup");
@@ -147,6 +157,7 @@ static bool request_serve(Conclave__Backup__Request *request, uint64_t deadline_
         rc = scratch_create(&scratch, request->work_directory, &err);
         if (!rc) rc = prepare(request, scratch.path, arena, &err);
     }
+    if (!rc) slowness_report(request);
     if (rc)
         backup_result_fail(&result, CONCLAVE__BACKUP__FAILURE__OTHER, err.text);
     else

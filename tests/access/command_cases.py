@@ -141,6 +141,7 @@ CONCURRENT = {
         conclave backup key => 1 backup setup
         conclave backup pin none => 1 none
         conclave backup unpin none kept => 1 no restore point
+        conclave backup cancel none => 1 none
         conclave backup test none => 1 not found
         conclave backup restore --missing => 1 backup setup
         conclave backup disable --yes

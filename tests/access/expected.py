@@ -110,7 +110,7 @@ inside       404 POST   volumes/archive?role=private&name=v&agent=none&load=1
 inside       404 DELETE volumes/archive?role=private&name=v&agent=none&load=1
 principal    404 DELETE volumes/999
 principal    404 POST   volumes/999/move,volumes/999/cancel,volumes/999/choose,volumes/999/abandon,volumes/999/verify
-principal    404 POST   volumes/999/repair
+principal    404 POST   volumes/999/repair,volumes/999/cancel-backup
 principal    200 GET    restore-points,volume-protections?role=private
 principal    404 GET    volume-jobs/999
 principal    200 GET    incidents?search=none

@@ -109,6 +109,17 @@ class BackupSite(Testbed):
         until("no temporary data is left", lambda: not any(list(self.where.glob(pattern)) for pattern in patterns))
 
     @contextlib.contextmanager
+    def failing_restic(self, line: str):
+        """The agents' restic first runs this line of shell."""
+        wrapper = self.control / "restic"
+        script = wrapper.read_text()
+        wrapper.write_text(script.replace("\n", f"\n{line}\n", 1))
+        try:
+            yield
+        finally:
+            wrapper.write_text(script)
+
+    @contextlib.contextmanager
     def paused(self, step: str, *words: str, status: int | None = 0):
         """Runs a command, and stops restic in the middle of the step. Yields the IDs of restic and of its worker."""
         pids, locks = self.control / "pids", self.stored("locks")

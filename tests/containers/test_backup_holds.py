@@ -39,6 +39,11 @@ def back_up(site, volume="rows"):
     return site.points(volume)[0]
 
 
+def backup_of(site, volume):
+    [row] = (row for row in site.get("backups/status")["volumes"] if row["name"] == volume)
+    return row
+
+
 def prune_to(site, *kept):
     """Backs up twice, so that a prune follows. It must keep only the latest backup and these."""
     back_up(site)
@@ -78,6 +83,35 @@ def test_a_pinned_backup_stays_and_is_restored_by_its_name(site):
     assert site.word("rows") == word
     site.cli("backup", "unpin", "rows", "year-end")
     prune_to(site)
+
+
+def test_pins_and_holds_survive_disabling_and_another_target(site):
+    (site.where / "key").write_text(site.key)
+    keep = "--keep-last=1", "--keep-daily=0", "--keep-weekly=0", "--keep-monthly=0"
+    set_up_again = "backup", "setup", site.target.url, "--key-file", site.where / "key", "--no-run", "--yes", *keep
+    released = back_up(site)
+    site.cli("backup", "pin", "rows")
+    word, pinned = site.rewrite("rows"), back_up(site)
+    site.cli("backup", "pin", "rows", "--name", "audit")
+    site.rewrite("rows")
+    held = back_up(site)
+    (site.directory("rows") / "large").unlink()
+    back_up(site)
+
+    site.cli("backup", "unpin", "rows", released)
+    site.cli("backup", "disable", "--yes")
+    site.cli(*set_up_again)
+    prune_to(site, held, pinned)
+    assert warnings(site) == ["VOLUME_SHRANK"]
+    site.cli("backup", "unpin", "rows", held)
+    site.cli("backup", "setup", site.where / "elsewhere", "--no-run")
+    assert not site.points("rows")
+    site.cli(*set_up_again)
+    prune_to(site, pinned)
+
+    site.cli("volume", "restore", "rows", "--from", "audit")
+    assert site.word("rows") == word
+    site.cli("backup", "unpin", "rows", "audit")
 
 
 def test_a_long_upload_does_not_delay_another_team_on_its_machine(site):
@@ -148,11 +182,6 @@ def test_the_status_and_the_checks_name_the_images_that_only_a_registry_has(site
     assert (needed["kind"], needed["name"]) == ("image", site.image)
     assert site.image in site.must("backup", "status")
     assert site.image in site.text("doctor", status=ANY)
-
-
-def backup_of(site, volume):
-    [row] = (row for row in site.get("backups/status")["volumes"] if row["name"] == volume)
-    return row
 
 
 def remove_shop(site):

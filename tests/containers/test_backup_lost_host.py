@@ -232,3 +232,24 @@ def test_below_level_6_an_interrupted_command_says_what_is_left(site):
         assert "forgetting 1 of 1 machines and starting to restore 1 of 1 volumes" in output, output
         old.cli(*RESTORE)
         assert old.shell("notes-db", "cat /data/word").stdout == word
+
+
+def test_a_recovery_evicts_recent_restore_points_only_on_request():
+    tight = BackupSite(isolate("test_backup_evicting"), agents=2)
+    tight.agents[1].dir.mkdir(parents=True, exist_ok=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=100m,mode=755", "small", tight.agents[1].dir], check=True)
+    with tight:
+        tight.create_volume("rows")
+        (tight.directory("rows") / "large").write_bytes(b"r" * (40 << 20))
+        tight.cli("backup", "run")
+        tight.create_volume("old", machine="a2")
+        (tight.directory("old") / "large").write_bytes(bytes(55 << 20))
+        tight.down("old", "--role", "shop")
+        tight.cli("volume", "rm", "old", "--role", "shop")
+        trash = until("the trash entry", lambda: tight.points("old", "trash"))
+        tight.agents[0].kill()
+
+        assert "--evict" in tight.text(*RESTORE, "--yes", status=1)
+        assert tight.points("old", "trash") == trash
+        tight.cli(*RESTORE, "--yes", "--evict")
+        assert current(tight)["rows"]["machine"] == "a2" and not tight.points("old", "trash")

@@ -196,6 +196,23 @@ def test_no_volume_is_replaced_when_only_the_masters_are_lost(bed):
     bed.cli("backup", "run")
 
 
+def test_a_pin_outlives_the_masters_although_their_restored_state_is_older(bed):
+    save_master(bed)
+    bed.cli("backup", "run")
+    bed.cli("backup", "pin", "shop_orders", "--name", "audit")
+    bed.cli("backup", "run")
+    master = bed.masters[0]
+    master.kill()
+    master.reap()
+    shutil.rmtree(master.dir)
+    restore_master(bed, bed)
+    master.start()
+    bed.leading()
+    bed.cli(*RESTORE, "--yes")
+    bed.cli("backup", "run")
+    assert "pinned as audit" in bed.must("volume", "history", "shop_orders")
+
+
 def test_a_lost_host_is_recovered_and_its_return_overwrites_nothing(bed, target):
     deploy(bed, schema=2)
     bed.shell("shop-db", "echo unsaved >>/data/rows")

@@ -10,10 +10,11 @@ import pytest
 from backup_site import MB, BackupSite
 from images import tool
 from marks import needs_root
-from testbed import isolate, until
+from testbed import ANY, isolate, until
 
 pytestmark = needs_root
 DISK_MB = 100  # The agent keeps a tenth free.
+NO_UPLOADS = 'test "$1" != backup || exit 1'
 
 
 @pytest.fixture(scope="module")
@@ -110,6 +111,90 @@ def test_spare_snapshots_do_not_count_toward_a_disk_limit(site):
     site.cli("role", "set", "shop", "--limit", "disk:1000")
 
 
+@pytest.mark.parametrize("site", ["stranded"], indirect=True)
+def test_a_snapshot_that_was_never_uploaded_yields_to_the_next_backup(site):
+    back_up(site, "stranded", 1, "sunday")
+    with site.failing_restic(NO_UPLOADS):
+        for word in "monday", "tuesday":
+            write(site, "stranded", 35, word)
+            before = site.points("stranded", "snapshot")[:1]
+            site.cli("backup", "run", status=1)
+            assert site.points("stranded", "snapshot")[:1] not in (before, [])
+    backup = back_up(site, "stranded", 35, "wednesday")
+    write(site, "stranded", 1, "thursday")
+    site.cli("volume", "restore", "stranded", "--from", backup)
+    assert site.word("stranded") == "wednesday"
+
+
+@pytest.mark.parametrize("site", ["capped"], indirect=True)
+def test_snapshots_that_were_never_uploaded_do_not_use_up_a_disk_limit(site):
+    site.cli("role", "set", "shop", "--limit", "disk:3")
+    with site.failing_restic(NO_UPLOADS):
+        for word in "ab":
+            write(site, "capped", 2, word)
+            site.cli("backup", "run", status=1)
+    back_up(site, "capped", 2, "c")
+    site.cli("role", "set", "shop", "--limit", "disk:1000")
+
+
+@pytest.mark.parametrize("site", ["manual"], indirect=True)
+def test_a_manual_snapshot_stays_although_it_blocks_the_backup(site):
+    write(site, "manual", 35, "monday")
+    kept = snapshot(site, "manual")
+    write(site, "manual", 35, "tuesday")
+    assert "free disk space" in site.text("backup", "run", status=1)
+    assert kept in site.points("manual", "snapshot")
+
+
+def deploy(site, release):
+    db = {"image": "IMAGE", "command": "sleep 900", "network_mode": "none", "volumes": ["rows:/data"]}
+    db |= {"stop_signal": "SIGKILL", "restart": "always", "environment": {"RELEASE": release}}
+    db["deploy"] = {"update_config": {"monitor": "0s"}}
+    migrate = {"image": "IMAGE", "command": f"echo {release}", "network_mode": "none", "volumes": ["rows:/data"]}
+    db["depends_on"] = {"migrate": {"condition": "service_completed_successfully"}}
+    file = {"services": {"db": db, "migrate": migrate}, "volumes": {"rows": {"x-backup": True}}}
+    site.up("app", file, "--role", "shop")
+
+
+@pytest.mark.parametrize("site", ["idle"], indirect=True)
+def test_a_deployment_snapshot_stays_and_a_rollback_evicts_only_on_request(site):
+    write(site, "idle", 18, "replaced")
+    manual = snapshot(site, "idle")
+    site.cli("volume", "restore", "idle", "--from", manual)
+    [replaced] = site.points("idle", "replaced")
+    site.cli("volume", "rm", "--purge", "idle", "--point", manual)
+    deploy(site, "1")
+    write(site, "app_rows", 20, "before")
+    deploy(site, "2")
+    kept = site.points("app_rows", "snapshot")[0]
+    write(site, "app_rows", 20, "migrated")
+    site.await_cleanup()
+    assert "free disk space" in site.text("backup", "run", status=1)
+    assert kept in site.points("app_rows", "snapshot")
+
+    rollback = "stack", "rollback", "app", "--role", "shop", "--with-data"
+    assert "--evict" in site.text(*rollback, status=1)
+    assert site.word("app_rows") == "migrated" and site.points("idle", "replaced") == [replaced]
+    site.cli(*rollback, "--evict")
+    assert site.word("app_rows") == "before"
+    site.down("app", "--role", "shop")
+    site.cli("volume", "rm", "--purge", "app_rows", "--role", "shop")
+
+
+@pytest.mark.parametrize("site", ["growing"], indirect=True)
+def test_doctor_warns_before_a_growing_volume_stops_fitting(site):
+    def warns():
+        return "VOLUME_BACKUP_SPACE" in site.text("doctor", status=ANY)
+
+    back_up(site, "growing", 20, "monday")
+    assert not warns()
+    back_up(site, "growing", 38, "tuesday")
+    until("the warning", warns, pause=0.5)
+    assert "VOLUME_BACKUP_SPACE" in [row["code"] for row in site.get("status")["warnings"]]
+    (site.directory("growing") / "large").write_bytes(bytes(20 * MB))
+    until("the warning ends", lambda: not warns(), pause=0.5)
+
+
 @pytest.mark.parametrize("site", ["busy"], indirect=True)
 def test_the_restores_of_one_role_leave_the_snapshot_of_another(site):
     site.create_volume("theirs", role="blog")
@@ -124,3 +209,17 @@ def test_the_restores_of_one_role_leave_the_snapshot_of_another(site):
     for _ in range(2):
         site.cli(*restore, "--evict")
     assert theirs in site.points("theirs", "snapshot") and ours in site.points("busy", "snapshot")
+
+
+@pytest.mark.parametrize("site", ["former"], indirect=True)
+def test_a_snapshot_is_no_spare_after_backups_are_disabled(site):
+    """This test ends the cluster's backups."""
+    back_up(site, "former", 10, "monday")
+    uploaded = site.points("former", "snapshot")
+    site.cli("backup", "disable", "--yes")
+    with (site.agents[0].dir / "ballast").open("wb") as file:
+        os.posix_fallocate(file.fileno(), 0, (free_mb(site) - 25) * MB)
+    # The agent trims spares whenever it reports a new size.
+    (site.directory("former") / "more").write_bytes(bytes(2 * MB))
+    until("the new size", lambda: any(int(row.get("bytes", 0)) >= 12 * MB for row in site.get("volumes")["volumes"]))
+    assert site.points("former", "snapshot") == uploaded != []

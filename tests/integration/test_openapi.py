@@ -197,6 +197,7 @@ def import_volume(api, agent):
     api("listRestorePoints")
     api("pinBackup", {"name": "kept"}, expect=409, point=point)
     api("unpinBackup", point=point)
+    api("cancelVolumeBackup", number=volume["number"])
     api("deleteRestorePoint", point=point)
     api("setVolumeProtections", {"protections": [{"volume": "restored", "enabled": True, "keep": 2}]})
     api("deleteVolume", number=volume["number"])

@@ -82,10 +82,14 @@ static struct made random_inventory(struct draw *draw, const struct state *state
     point.has_mark = true;
     point.mark = (ProtobufCBinaryData){16, (uint8_t *)(uintptr_t)v->mark};
     image.digest = (char *)DIGEST;
+    Conclave__Log__BackupInventory__Pin pin = CONCLAVE__LOG__BACKUP_INVENTORY__PIN__INIT, *pins = &pin;
+    pin.point = point.id;
+    pin.has_pinned = pin.pinned = true;
+    pin.name = (char *)"kept";
     return MAKE(backup_inventory, .lease = state_backup_repository(state, CLUSTER_REPOSITORY)->lease,
                 .volumes = &volumes, .n_volumes = 1, .images = &images, .n_images = below(draw, 4) == 0,
                 .expired_points = &expired_point, .n_expired_points = 1, .expired_images = &expired_image,
-                .n_expired_images = 1);
+                .n_expired_images = 1, .pins = &pins, .n_pins = state_config(state)->level >= BACKUP_HOLDS_LEVEL);
 }
 
 static struct made volume_command(struct draw *draw, const struct state *state, const struct volume *v, uint32_t kind) {
@@ -119,6 +123,12 @@ static struct made random_pin(struct draw *draw) {
     return MAKE(backup_pin, .point = point, .name = below(draw, 2) ? (char *)"kept" : NULL);
 }
 
+static struct made random_upload_command(struct draw *draw, const struct state *state, const struct volume *v) {
+    const struct backup_repository *r = state_backup_repository(state, v->role);
+    if (!r || below(draw, 2)) return MAKE(backup_cancel, .volume = v->number);
+    return MAKE(backup_slow, .lease = r->lease, .role = r->role, .reason = (char *)"a sparse file");
+}
+
 struct made backup_random(struct draw *draw, const struct state *state) {
     if (!state_keeps_points(state) || below(draw, 4)) return point_random(draw, state);
     const struct volume *volume = volume_draw(draw, state);
@@ -129,6 +139,8 @@ struct made backup_random(struct draw *draw, const struct state *state) {
         return random_recovery(draw, state);
     if (kind == 33) return MAKE(backup_resume, );
     if (kind == 31 && state_config(state)->level >= BACKUP_HOLDS_LEVEL && below(draw, 2)) return random_pin(draw);
+    if (kind == 30 && volume && state_config(state)->level >= BACKUP_HOLDS_LEVEL && below(draw, 2))
+        return random_upload_command(draw, state, volume);
     if (kind == 32)
         return MAKE(backup_tested, .role = (char *)"*", .stack = (char *)"shop", .duration_ms = 1,
                     .error = below(draw, 2) ? (char *)"db is unhealthy" : NULL);

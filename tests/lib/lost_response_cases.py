@@ -175,6 +175,10 @@ STORIES = {
             after="lacks pinned conclave volume history",
             says="is released",
         ),
+        Step(
+            "conclave backup cancel $(conclave backup status | awk '$2 == \"ok\" {print $1; exit}')",
+            says="no upload is running",
+        ),
         Step("conclave backup disable --yes", says="nothing was deleted"),
     ],
     "proxy": [

@@ -220,6 +220,8 @@ class Probes:
             self.all[f"exit {accept} :", f"json {accept} :"] = lambda: self.command(accept)
             self.route_add("master", "POST", "backups/recovery/start", "{}")
             self.commands_add("backup unpin vault_notes POINT", "backup pin vault_notes POINT")
+            self.commands_add("backup cancel vault_notes")
+            self.route_add("master", "POST", "volumes/VOLUME/cancel-backup", "{}")
             for method in "PUT", "DELETE":
                 self.route_add("master", method, "restore-points/POINT/pin", "{}")
             self.all[route_subject("master", "POST", "deployments/submit", ""),

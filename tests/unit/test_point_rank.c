@@ -67,10 +67,24 @@ static void the_role_that_causes_a_shortage_loses_its_only_copies_first(void **s
     assert_true(point_eviction_order(&own_trash) < point_eviction_order(&other_manual));
 }
 
+static void only_a_scheduled_snapshot_yields_to_the_next_scheduled_one(void **state) {
+    (void)state;
+    for (unsigned bits = 0; bits < COMBINATIONS; bits++) {
+        const struct point_facts before = facts_of(bits);
+        struct point_facts point = before;
+        point.is_being_replaced = true;
+        for (enum disk_purpose purpose = DISK_FOR_OTHER; purpose <= DISK_FOR_TASK; purpose++) {
+            const bool is_replaced = purpose == DISK_FOR_SNAPSHOT && point.is_scheduled && point.is_of_role;
+            assert_true(point_yields_to(&point, purpose) == (is_replaced || point_yields_to(&before, purpose)));
+        }
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_task_displaces_a_manual_snapshot_or_the_data_of_another_role),
         cmocka_unit_test(a_restore_or_a_snapshot_never_displaces_a_young_only_copy),
+        cmocka_unit_test(only_a_scheduled_snapshot_yields_to_the_next_scheduled_one),
         cmocka_unit_test(a_role_makes_space_with_its_own_points),
         cmocka_unit_test(a_duplicate_yields_to_everything_but_another_mirror),
         cmocka_unit_test(the_role_that_causes_a_shortage_loses_its_only_copies_first),

@@ -194,6 +194,9 @@ static void backup_fields_set(struct state *state) {
     text_set(&evicted->role, "shop");
     text_set(&evicted->name, "rows");
     text_set(&evicted->machine, "a1");
+    target->recovery_evicts = target->adopts_pins = true;
+    target->pins_upload = 1;
+    text_set(&r->slowness, "a sparse file");
 }
 
 static void stocks_meet(unsigned met[][FIELDS_MAX], struct draw *draw) {

@@ -187,9 +187,18 @@ static void on_result(void *ctx, const Conclave__Backup__Result *result) {
     job_conclude(job, &err);
 }
 
+static void on_slowness(void *ctx, const char *reason) {
+    struct backup_job *job = ctx;
+    job->status.slowness = text_copy(job, reason);
+    log_event(LOG_WARN, "backup_upload_slow", "role=%s %s %s", job->order->repository->role, job->tag, reason);
+}
+
 static int worker_start(struct backup_job *job, uint64_t deadline_ms, struct err *err) {
-    const struct backup_worker_options options = {
-        .request = &job->request, .deadline_ms = deadline_ms, .on_result = on_result, .ctx = job};
+    const struct backup_worker_options options = {.request = &job->request,
+                                                  .deadline_ms = deadline_ms,
+                                                  .on_slowness = on_slowness,
+                                                  .on_result = on_result,
+                                                  .ctx = job};
     job->phase = WORKING;
     return CRASH_POINT("backup worker", backup_worker_start(job->host->loop, &options, &job->worker, err));
 }

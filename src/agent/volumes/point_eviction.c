@@ -87,6 +87,7 @@ static struct point_facts facts_of(const struct volumes *v, const struct stored_
     facts.awaits_upload = awaits_upload(v->points, m);
     facts.has_successor = !facts.is_spare && !facts.is_manual && has_successor(v->points, point);
     facts.is_being_captured = is_being_captured(v, m);
+    facts.is_being_replaced = snapshots_replace(v, m);
     return facts;
 }
 

@@ -25,6 +25,7 @@ bool point_yields_to(const struct point_facts *point, enum disk_purpose purpose)
     case DISK_FOR_OTHER:
         return false;
     case DISK_FOR_SNAPSHOT:
+        if (point->is_scheduled && point->is_being_replaced) return point->is_of_role;
         return rank == RANK_SUPERSEDED && point->is_of_role && point->is_being_captured;
     case DISK_FOR_RESTORE:
         return is_own && (rank == RANK_SUPERSEDED || !point->is_young);

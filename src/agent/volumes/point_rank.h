@@ -25,6 +25,7 @@ struct point_facts {
     /* relative to a demand */
     bool is_of_role;
     bool is_being_captured; /* a snapshot of its volume is running */
+    bool is_being_replaced; /* that one is scheduled too */
 };
 
 enum point_rank point_rank(const struct point_facts *point);

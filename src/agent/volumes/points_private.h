@@ -15,6 +15,7 @@ struct points {
     size_t count, capacity;
     bool incomplete;
     bool reflinks;
+    uint64_t snapshot_space; /* as last reported; 0: unknown */
 
     struct arena *order_arena;
     const Conclave__PointLink__Orders *orders; /* the last ones, which outlast the link; NULL: none yet */

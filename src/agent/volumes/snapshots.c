@@ -2,12 +2,13 @@
 #include "agent/volumes/snapshots.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "agent/host/tasks_scope.h"
 #include "agent/volumes/copier.h"
 #include "agent/volumes/copier/capture_protocol.h"
-#include "agent/volumes/points.h"
+#include "agent/volumes/points_private.h"
 #include "agent/volumes/snapshot_job.h"
 #include "agent/volumes/volumes_private.h"
 #include "agent/volumes/writers.h"
@@ -17,6 +18,7 @@
 
 #define FAILURE(name) CONCLAVE__POINT_LINK__PROGRESS__FAILURE__##name
 
+#define SPACE_STEPS      200 /* of the disk's size */
 #define RUNNING_MAX      4
 #define ORDER_BYTES      (16u << 20)
 #define PAUSE_MAX_MS     (UINT64_C(24) * 3600 * 1000)
@@ -62,6 +64,60 @@ static int items_check(struct snapshot_job *job) {
     for (size_t i = 0; rc == 0 && i < job->count; i++)
         rc = item_check(job, &job->items[i]);
     return rc;
+}
+
+/* ---- space ---- */
+
+static bool job_replaces(const struct snapshot_job *job, const Conclave__Points__Point *point) {
+    if (job->order->cause != CONCLAVE__POINTS__CAUSE__SCHEDULE || point->cause != job->order->cause) return false;
+    for (size_t i = 0; point->kind == CONCLAVE__POINTS__KIND__SNAPSHOT && i < job->count; i++) {
+        const Conclave__PointLink__Target *target = job->items[i].order->volume;
+        if (point->mark.len == target->mark.len && uuid_same(point->mark.data, target->mark.data) &&
+            !strcmp(point->volume, target->name) && !strcmp(point->role, target->role))
+            return true;
+    }
+    return false;
+}
+
+/* The first attempt evicts only what has a successor, because it may still succeed with the previous snapshot. */
+bool snapshots_replace(const struct volumes *v, const Conclave__Points__Point *point) {
+    for (const struct snapshot_job *job = v->snapshots; job; job = job->next)
+        if (job->state == SNAPSHOT_RUNNING && job->frees_previous && job_replaces(job, point)) return true;
+    return false;
+}
+
+static bool job_has_fallback(const struct snapshot_job *job) {
+    const struct points *p = job->owner->points;
+    for (size_t i = 0; !job->frees_previous && i < p->count; i++)
+        if (job_replaces(job, p->table[i]->metadata)) return true;
+    return false;
+}
+
+static bool is_scheduled(const struct stored_point *point) {
+    return point->metadata->cause == CONCLAVE__POINTS__CAUSE__SCHEDULE;
+}
+
+/* The free space means nothing while files are being copied or deleted. A small change is not worth a report. */
+uint64_t snapshots_space(struct volumes *v) {
+    struct points *p = v->points;
+    bool is_changing = !queue_empty(&p->restores) || p->measuring || background_is_deleting(v->background);
+    for (const struct snapshot_job *job = v->snapshots; job; job = job->next)
+        is_changing |= job->state == SNAPSHOT_RUNNING;
+    if (is_changing && p->snapshot_space) return p->snapshot_space;
+
+    const struct disk_room room = disk_room_of(v->options.store->work_fd);
+    uint64_t bytes = room.bytes + v->options.store->cached_bytes;
+    for (size_t i = 0; i < p->count; i++)
+        if (p->table[i]->on_work_disk && is_scheduled(p->table[i])) bytes += p->table[i]->metadata->own_bytes;
+    for (size_t i = 0; p->orders && i < p->orders->n_duplicates; i++) {
+        const struct stored_point *point = points_find(v, p->orders->duplicates[i]);
+        if (point && point->on_work_disk && !is_scheduled(point)) bytes += point->metadata->own_bytes;
+    }
+    bytes = bytes > room.reserve ? bytes - room.reserve : 1;
+    if (MAX(bytes, p->snapshot_space) - MIN(bytes, p->snapshot_space) > room.total_bytes / SPACE_STEPS ||
+        !p->snapshot_space)
+        p->snapshot_space = bytes;
+    return p->snapshot_space;
 }
 
 /* ---- writers ---- */
@@ -228,10 +284,27 @@ static void on_written(void *ctx) {
     (void)ctx;
 }
 
+/* A snapshot pins the previous one, with which it shares files. Without that base, it can have its space instead. */
+static void job_restart_without_previous(struct snapshot_job *job) {
+    job_release(job);
+    job->state = SNAPSHOT_WAITING;
+    job->frees_previous = true;
+    job->failure = 0;
+    job->incoming_len = job->sealed = 0;
+    job->asked_ms = 0;
+    job->copied = (struct capture_report){0};
+}
+
 static void on_ended(void *ctx, enum copier_status status, const char *why) {
     struct snapshot_job *job = ctx;
     job->copier = NULL;
     int rc = items_check(job);
+    if (rc == 0 && job->failure == FAILURE(NO_SPACE) && job->has_fallback) {
+        job_restart_without_previous(job);
+        snapshots_run(job->owner);
+        volumes_report(job->owner);
+        return;
+    }
     if (rc == 0 && status != COPIER_DONE) {
         if (status == COPIER_CUT && !job->failure) job->failure = FAILURE(INTERRUPTED);
         rc = err_set(&job->error, ERR_IO, "%s%s", why,
@@ -255,6 +328,7 @@ static int item_prepare(struct snapshot_job *job, struct snapshot_item *item) {
     if (rc) return rc;
     item->directory = volume->state.directory;
     item->previous = points_latest_snapshot(volume);
+    if (item->previous && job->frees_previous && job_replaces(job, item->previous->metadata)) item->previous = NULL;
     if (item->previous) item->previous->pins++;
     int fd = points_stage(volume, item->order->point, &job->error);
     if (fd >= 0) (void)close(fd);
@@ -281,7 +355,9 @@ static int job_start(struct snapshot_job *job) {
     static const struct copier_events events = {.data = on_data, .written = on_written, .ended = on_ended};
     const struct volumes_options *o = &job->owner->options;
     bool deploys = job->order->cause == CONCLAVE__POINTS__CAUSE__DEPLOYMENT;
-    const struct capture_request request = {pause_limit_ms(job), deploys ? DEPLOYMENT_BYTES : UINT64_MAX, job->count};
+    job->has_fallback = job_has_fallback(job);
+    const struct capture_request request = {pause_limit_ms(job), deploys ? DEPLOYMENT_BYTES : UINT64_MAX, job->count,
+                                            job->has_fallback};
     const struct disk_requester requester = {job->count ? job->items[0].order->volume->role : NULL,
                                              deploys ? DISK_FOR_RESTORE : DISK_FOR_SNAPSHOT};
     int work_fd = o->store->work_fd, rc = published_delete(job, &job->error);

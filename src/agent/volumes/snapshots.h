@@ -4,6 +4,8 @@
 #ifndef CONCLAVE_AGENT_VOLUMES_SNAPSHOTS_H
 #define CONCLAVE_AGENT_VOLUMES_SNAPSHOTS_H
 
+#include <stdbool.h>
+
 #include "conclave/point_link.pb-c.h"
 
 struct volumes;
@@ -12,5 +14,9 @@ struct volumes;
 void snapshot_orders_take(struct volumes *v, Conclave__PointLink__SnapshotOrder *const *orders, size_t n);
 /* Starts waiting snapshots, and ends those whose volumes have moved or failed over. */
 void snapshots_run(struct volumes *v);
+/* Whether a scheduled snapshot of the point's volume is running, which an earlier scheduled one must not block. */
+bool snapshots_replace(const struct volumes *v, const Conclave__Points__Point *point);
+/* Returns the bytes that a scheduled snapshot could take, after the evictions that it permits. */
+uint64_t snapshots_space(struct volumes *v);
 
 #endif

@@ -90,6 +90,8 @@ static const struct row {
     {"backup_pin", "point=point name=name", NULL},
     {"backup_unpin", "point=point", NULL},
     {"point_mirror", "point=point what=what", NULL},
+    {"backup_cancel", "volume#volume", NULL},
+    {"backup_slow", "backups role=role lease=lease", NULL},
     {"backup_tested", "stack=stack role=role", NULL},
     {"backup_begin", "backups work=work role=role lease=lease", NULL},
     {"backup_end", "backups role=role lease=lease failure=failure", NULL},

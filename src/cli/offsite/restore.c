@@ -26,7 +26,7 @@ typedef Conclave__RecoveryApi__Image LostImage;
 
 struct recovery {
     struct service_client client;
-    bool missing, yes, dry_run;
+    bool missing, yes, dry_run, evict;
     uint64_t wait_ms;
     uint64_t begun_ms; /* every connected agent must have responded since then */
     Plan *plan;
@@ -143,6 +143,7 @@ static int job_await(struct recovery *r, const char *id) {
     const size_t size = r->finished_count * sizeof(VolumeJob *);
     VolumeJob *job = NULL;
     int rc = volume_job_await(c, id, r->wait_ms, &job);
+    if (rc && !r->evict) eviction_suggest(job);
     if (rc) return job && !strcmp(job->state, "failed") ? 0 : rc;
     restored_volumes_print(c, job);
     r->finished = arena_grow(&c->arena, r->finished, size, size + sizeof(VolumeJob *));
@@ -208,6 +209,7 @@ static int plan_submit(struct recovery *r) {
     if (!plan->n_machines && !plan->n_volumes && !plan->n_images && !plan->restore_pending) return 0;
     body.machines = plan->machines;
     body.n_machines = plan->n_machines;
+    body.has_evict = body.evict = r->evict;
     int rc = service_post(&r->client, API_BODY(start_recovery, &body, NULL), NULL);
     r->client.sent = true;
     if (rc) return rc;
@@ -369,6 +371,9 @@ static int run(struct recovery *r) {
     r->begun_ms = clock_mono_ms();
     int rc = plan_await(r, is_provisional, "the agents to respond", SETTLE_MS, true);
     if (rc) return rc;
+    if (r->evict && !r->plan->progress)
+        return err_set(&c->err, ERR_LEVEL,
+                       "--evict requires feature level 6; purge restore points with conclave volume rm");
     plan_print(c, r->plan);
     if (!r->dry_run) rc = recover(r);
     if (!r->plan) return rc;
@@ -389,6 +394,7 @@ int backup_restore_main(int argc, char **argv) {
         OPTION_FLAGS(r.client.o),
         {"missing", FLAG_BOOL, &r.missing, .help = "restore everything that no connected machine has"},
         {"dry-run", FLAG_BOOL, &r.dry_run, .help = "show what would be restored, and change nothing"},
+        EVICT_FLAG(r.evict),
         {"yes,y", FLAG_BOOL, &r.yes, .help = "do not ask for confirmation"},
         {"wait", FLAG_TIME, &r.wait_ms, 1, SPEC_TIME_MAX_MS, false, "DURATION",
          "maximum time to wait for each restore, and then for its services"},

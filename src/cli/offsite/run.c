@@ -3,7 +3,9 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/bits.h"
 #include "base/clock.h"
+#include "base/hash.h"
 #include "cli/offsite/status_client.h"
 #include "cli/service/stack_client.h"
 #include "cli/service/wait.h"
@@ -17,6 +19,7 @@ struct backup_run {
     struct waiting waiting;
     uint64_t number, reported_ms;
     char progress[CELL_BYTES]; /* as last reported */
+    struct bits warned;        /* hashes of the texts */
     bool has_ended;
 };
 
@@ -29,6 +32,14 @@ static void progress_report(struct backup_run *r, const BackupStatus *status) {
     stack_report("backup: %s", line);
     memcpy(r->progress, line, sizeof line);
     r->reported_ms = clock_mono_ms();
+}
+
+static void slow_uploads_report(struct backup_run *r, const BackupStatus *status) {
+    for (size_t i = 0; i < status->n_warnings; i++) {
+        const Conclave__BackupApi__Problem *w = status->warnings[i];
+        if (!strcmp(w->code, "VOLUME_BACKUP_SLOW") && bits_add(&r->warned, hash64_of(w->text, strlen(w->text)) | 1))
+            stack_report("warning: %s; %s", w->text, w->next);
+    }
 }
 
 static int result_report(struct service_client *c, const BackupStatus *status) {
@@ -56,6 +67,7 @@ static int run_poll(struct backup_run *r, struct arena *arena) {
     r->has_ended = status->target->finished_run >= r->number;
     if (r->has_ended) return result_report(c, status);
     if (status->suspended) return err_set(&c->err, ERR_IO, "%s", status->suspended);
+    slow_uploads_report(r, status);
     progress_report(r, status);
     return 0;
 }
@@ -96,7 +108,11 @@ int backup_run_main(int argc, char **argv) {
     if (rc) return service_client_end(c, backups_error_explain(c, rc));
     c->sent = true;
     r.number = started->run;
-    if (!r.waiting.detach) return service_client_end(c, run_follow(&r));
+    if (!r.waiting.detach) {
+        rc = run_follow(&r);
+        bits_clear(&r.warned);
+        return service_client_end(c, rc);
+    }
     if (c->o.output != OUTPUT_TABLE) print_row(&started->base);
     service_say(c, "the backup has started; conclave backup status shows the progress");
     return service_client_end(c, 0);

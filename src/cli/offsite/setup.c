@@ -18,6 +18,7 @@
 
 #define POLL_MS      250
 #define CHECK_MAX_MS 600000 /* The masters give up on a host sooner. */
+#define PINS_WAIT_MS 30000
 #define NOT_GIVEN    UINT64_MAX
 #define ARN          "arn:aws:s3:::"
 
@@ -91,6 +92,21 @@ static int new_key_fetch(struct setup *s) {
         return err_wrap(&s->client.err,
                         "the target is set, but its recovery key was not received (run conclave backup key)");
     return backup_key_parse(revealed->key, s->key, &s->client.err);
+}
+
+/* The cluster is about to forget its target, after which only the manifests there have the pins and holds. */
+static void pins_await(struct service_client *c) {
+    bool is_pending = false;
+    for (uint64_t end_ms = clock_mono_ms() + PINS_WAIT_MS;; interrupt_sleep_ms(POLL_MS)) {
+        const BackupStatus *status = NULL;
+        if (backup_summary_get(c, &c->arena, &status)) break; /* The next request reports the error. */
+        is_pending = status->target && status->target->pins_pending;
+        if (!is_pending || status->suspended || clock_mono_ms() >= end_ms) break;
+    }
+    c->err = (struct err){0};
+    if (is_pending)
+        stack_report("warning: the latest pins and holds have not reached the current target; if you use it again, "
+                     "check them with conclave volume history");
 }
 
 static int target_set(struct setup *s, SetupResult **ret) {
@@ -194,6 +210,7 @@ static int setup_run(struct setup *s) {
     if (!before->enabled && !s->body.url)
         return err_set(&c->err, ERR_INVALID, "specify the URL of the target, such as s3:HOST/BUCKET");
     rc = key_choose(s, before->enabled);
+    if (rc == 0 && s->body.url && before->target && strcmp(s->body.url, before->target->url) != 0) pins_await(c);
     if (rc == 0) rc = target_set(s, &result);
     if (rc == 0 && !strcmp(result->state, "unconfirmed")) rc = deletion_confirm(s, &result);
     if (rc) return rc;
@@ -298,6 +315,7 @@ int backup_disable_main(int argc, char **argv) {
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     int rc = yes ? 0 : disable_confirm(&c);
+    if (rc == 0) pins_await(&c);
     if (rc == 0) rc = service_post(&c, API(delete_backup_target, &result), &c.sent);
     if (rc) return service_client_end(&c, backups_error_explain(&c, rc));
     if (c.o.output != OUTPUT_TABLE) print_row(&result->base);

@@ -30,7 +30,9 @@ struct test {
     const PointRow **backups; /* one for each volume name */
     size_t backup_count;
     uint64_t renewed_ms;
-    const char *job; /* the restore that may still be running, or NULL */
+    const char *job;                                    /* the restore that may still be running, or NULL */
+    bool prefers_apart;                                 /* it asks for a machine without the production volumes */
+    enum { PLACE_NONE, PLACE_HOME, PLACE_APART } place; /* relative to the machine that uploaded the backups */
 };
 
 static void *array_new(struct test *t, size_t count, size_t size) {
@@ -142,6 +144,7 @@ static int lease_set(struct test *t, uint64_t lease_ms) {
 static int volumes_restore(struct test *t) {
     struct service_client *c = &t->client;
     Conclave__PointApi__Restore body = CONCLAVE__POINT_API__RESTORE__INIT;
+    body.has_apart = body.apart = t->prefers_apart;
     for (size_t i = 0; i < t->backup_count; i++) {
         const PointRow *backup = t->backups[i];
         const Conclave__PointApi__Changed *started = NULL;
@@ -153,12 +156,15 @@ static int volumes_restore(struct test *t) {
         if (rc == 0) t->job = started->job;
         if (rc == 0) rc = volume_job_await(c, started->job, 0, &job);
         if (job) t->job = NULL;
+        if (job && job->n_volumes && i == 0)
+            t->place = strcmp(job->volumes[0]->machine, backup->machine) ? PLACE_APART : PLACE_HOME;
         if (rc == 0) rc = volume_find(c, &(struct volume_query){.name = body.name, .role = t->role}, &volume);
         if (rc < 0 && job && job->reason) (void)err_set(&c->err, rc, "%s", job->reason);
         if (rc) return rc > 0 ? rc : err_wrap(&c->err, "cannot restore %.60s", backup->volume);
         body.machine = volume->agent_id;
         service_say(c, "%s: restored backup %s, taken %s ago", backup->volume, backup->id,
                     age_text(backup->created_wall_ms, age));
+        if (i == 0) stack_report("the test runs on %s", volume->machine);
     }
     return 0;
 }
@@ -248,14 +254,25 @@ static int result_report(struct test *t, bool has_passed, uint64_t duration_ms) 
     return 1;
 }
 
-static int run(struct test *t) {
-    const uint64_t begun_ms = clock_mono_ms();
+static int prepare(struct test *t) {
+    struct service_client *c = &t->client;
+    uint32_t id;
+    random_bytes(&id, sizeof id);
+    t->stack = (struct test_stack){.original = t->stack.original,
+                                   .name = word_format(&c->arena, BACKUP_TEST_PREFIX "%08" PRIx32, id),
+                                   .wait_ms = t->wait_ms,
+                                   .arena = &c->arena};
+    t->backup_count = 0;
+    t->job = NULL;
     int rc = services_read(t);
-    if (rc == 0) rc = backups_find(t);
-    if (rc == 0) images_note(t);
-    t->stack.wait_ms = t->wait_ms;
-    t->stack.leader_judges = t->client.submits;
-    if (rc == 0) rc = test_stack_isolate(&t->stack, &t->client.err);
+    t->stack.leader_judges = c->submits;
+    return rc ? rc : backups_find(t);
+}
+
+/* Another machine may lack restic, or be unable to pull an image, which says nothing about the backup. After a failure
+ * there, this clears `prefers_apart` and returns 0, and the caller repeats the test. */
+static int attempt(struct test *t, uint64_t begun_ms) {
+    int rc = test_stack_isolate(&t->stack, &t->client.err);
     if (rc) return rc;
     interrupt_catch();
     interrupt_catch_hangup();
@@ -264,9 +281,29 @@ static int run(struct test *t) {
     stack_report("testing in the temporary stack %s", t->stack.name);
     rc = volumes_restore(t);
     if (rc == 0 && t->stack.count) rc = services_test(t);
+    if (rc < 0 && t->prefers_apart && t->place != PLACE_HOME && !interrupted()) {
+        if (t->place == PLACE_APART)
+            stack_report("warning: the test has failed on another machine, and is repeated on the stack's own: %s",
+                         t->client.err.text);
+        t->prefers_apart = false;
+        t->client.err = (struct err){0};
+        return cleanup(t) ? 1 : 0;
+    }
     rc = interrupted() ? EXIT_INTERRUPTED : result_report(t, rc == 0, clock_mono_ms() - begun_ms);
     interrupt_clear();
     return cleanup(t) && rc == 0 ? 1 : rc;
+}
+
+static int run(struct test *t) {
+    const uint64_t begun_ms = clock_mono_ms();
+    int rc = prepare(t);
+    if (rc) return rc;
+    images_note(t);
+    t->prefers_apart = true;
+    rc = attempt(t, begun_ms);
+    if (rc || t->prefers_apart) return rc;
+    rc = prepare(t);
+    return rc ? rc : attempt(t, begun_ms);
 }
 
 CLI_COMMAND("backup", "test", backup_test_main, "STACK", .help = "check that a stack starts from its latest backup",
@@ -282,13 +319,9 @@ int backup_test_main(int argc, char **argv) {
                                  {"wait", FLAG_TIME, &t.wait_ms, 1, SPEC_TIME_MAX_MS, false, "DURATION",
                                   "maximum time for the services to become healthy"},
                                  {0}};
-    uint32_t id;
     int rest, code;
     if (service_client_begin(c, table, argc, argv, &rest, &code)) return code;
-    random_bytes(&id, sizeof id);
-    t.stack = (struct test_stack){.original = argv[rest],
-                                  .name = word_format(&c->arena, BACKUP_TEST_PREFIX "%08" PRIx32, id),
-                                  .arena = &c->arena};
+    t.stack.original = argv[rest];
     int rc = stack_name_check(argv[rest], &c->err);
     return service_client_end(c, rc ? rc : run(&t));
 }

@@ -31,7 +31,7 @@ struct rollback {
     uint64_t to;
     const VolumeJob *restore; /* that has finished, or NULL */
     bool preparation_failed;  /* the volume job has ended without changing any data or version */
-    bool force, plan_only, from_files, with_data, skip_unreachable_data;
+    bool force, plan_only, from_files, with_data, skip_unreachable_data, evict;
     bool is_automatic; /* it undoes the caller's own change, so the plan needs no review */
 };
 
@@ -42,6 +42,7 @@ static int rollback_send(const struct rollback *r, const Plan *plan, Plan **ret,
     body.has_to = body.to != 0;
     body.has_force = body.force = r->force;
     body.has_with_data = body.with_data = r->with_data;
+    body.has_evict = body.evict = r->evict;
     body.has_skip_unreachable_data = body.skip_unreachable_data = r->skip_unreachable_data;
     body.has_prepare_data = body.prepare_data = plan && plan->can_prepare_data && !r->waiting.detach;
     body.has_keep_secrets = body.keep_secrets = r->secrets.keep;
@@ -214,6 +215,7 @@ static int data_follow(struct rollback *r, Plan *plan) {
     int rc = volume_job_await(c, plan->job, r->waiting.ms, &job);
     if (job && job->revision) plan->revision = job->revision;
     r->preparation_failed = job && !strcmp(job->state, "failed") && !job->committed && !job->revision;
+    if (rc && !r->evict) eviction_suggest(job);
     if (rc) return rc;
     CHECK(job);
     r->restore = job;
@@ -303,6 +305,7 @@ int stack_rollback_main(int argc, char **argv) {
         {"force", FLAG_BOOL, &r.force, 0, 0, false, "",
          "downgrade an image even if a newer one has written to its volume; skip data that cannot be restored"},
         {"with-data", FLAG_BOOL, &r.with_data, .help = "also restore the snapshots from before the undone deployment"},
+        EVICT_FLAG(r.evict),
         {"skip-unreachable-data", FLAG_BOOL, &r.skip_unreachable_data,
          .help = "proceed without the data that is on unreachable machines"},
         ROLLBACK_SECRETS_FLAGS(r.secrets),

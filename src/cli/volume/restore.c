@@ -109,9 +109,7 @@ static int restore_run(struct restore *r) {
     }
     rc = volume_job_await(c, started->job, r->waiting.ms, &job);
     if (job && c->o.output != OUTPUT_TABLE) print_row(&job->base);
-    if (rc && job && job->lacks_space && !r->evict)
-        stack_report("note: --evict makes space by deleting the role's recent trash, replaced data and automatic "
-                     "snapshots");
+    if (rc && !r->evict) eviction_suggest(job);
     if (rc) return rc;
     CHECK(job);
     result_report(c, job);
@@ -159,8 +157,7 @@ int volume_restore_main(int argc, char **argv) {
         {"from", FLAG_STRING, &r.from, 1, 64, false, "POINT",
          "ID from conclave volume history (default: the newest snapshot, backup or removed volume)"},
         {"as", FLAG_STRING, &r.new_name, 1, 255, false, "NAME", "restore into a new volume, and stop nothing"},
-        {"evict", FLAG_BOOL, &r.evict,
-         .help = "if space is short, delete the role's restore points, except manual ones"},
+        EVICT_FLAG(r.evict),
         {"cancel", FLAG_BOOL, &r.cancel, .help = "cancel the volume's restore"},
         {"force", FLAG_BOOL, &r.force, .help = "with --cancel, also cancel a restore that is replacing the data"},
         {"detach,d", FLAG_BOOL, &r.waiting.detach, .help = "do not wait for the restore to finish"},

@@ -70,6 +70,8 @@ bool agents_have_reflinks(struct agents *a, const struct agent *agent);
 /* The disk space that new volumes may take on a connected agent, rounded down; UINT64_MAX if it is not known. */
 uint64_t agents_free_bytes(const struct agents *a, const struct agent *agent);
 struct free_space agents_free_space(const struct agents *a); /* the same for the planner; `a` may be NULL */
+/* As snapshot_space_fn in reader/backups/backup_alarms.h. */
+uint64_t agents_snapshot_space(void *agents, const struct volume *volume);
 /* Appends the VolumeLayout.subpaths that the agent has reported for a volume, if any. */
 void agents_volume_layout(struct agents *a, const struct agent *agent, const char *role, const char *name,
                           struct buf *ret);

@@ -53,6 +53,15 @@ bool agents_have_reflinks(struct agents *a, const struct agent *agent) {
     return l && l->points.report && l->points.report->message->reflinks;
 }
 
+uint64_t agents_snapshot_space(void *agents, const struct volume *volume) {
+    struct agents *a = agents;
+    const struct agent *agent = volume_agent(a->lead->state, volume);
+    const struct agent_link *l = agent ? agents_link_of(a, agent->number) : NULL;
+    const Conclave__PointLink__Report *report = l && l->points.report ? l->points.report->message : NULL;
+    if (!report || !report->has_snapshot_space || (report->reflinks && !volume_replicated(volume))) return UINT64_MAX;
+    return report->snapshot_space;
+}
+
 uint64_t agents_free_bytes(const struct agents *a, const struct agent *agent) {
     const struct agent_link *l = agents_link_here(a, agent->number);
     return l && l->replicas.has_room ? l->replicas.room : SPACE_UNKNOWN;

@@ -108,6 +108,7 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     if (parts->lead->current) point_alarms(parts->lead->state, clock_wall_ms(), ret);
     if (parts->lead->current) backup_alarms(parts->lead->state, clock_wall_ms(), ret);
     if (parts->lead->current) backup_warnings(parts->lead->state, NULL, NULL, ret);
+    if (parts->lead->current) backup_space_warnings(parts->lead->state, agents_snapshot_space, parts->agents, ret);
     if (parts->lead->current) alarms_of_join_tokens(parts->lead->state, ret);
     notifier_alarms(parts->notifier, ret);
     if (parts->lead->current && state_principals_unconfirmed(parts->lead->state))

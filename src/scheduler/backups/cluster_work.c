@@ -84,7 +84,8 @@ static void retain_request_fill(struct cluster_work *work, const struct backup_r
     request->retention = keep;
     request->has_pack_volumes = request->pack_volumes = true;
     request->has_prune = true;
-    request->prune = backup_target_is_claimed(target) && !target->append_only;
+    request->prune = backup_target_is_claimed(target) && !target->append_only && !target->adopts_pins;
+    request->has_list_kept = request->list_kept = target->adopts_pins;
     request->has_check_parts = request->has_check_round = work->checks;
     request->check_parts = BACKUP_CHECK_PARTS;
     request->check_round = r->checks;

@@ -108,6 +108,7 @@ static void volume_restore(const struct tick *t, const struct volume *volume) {
     char note[RECOVERY_NOTE_MAX + 1];
     if (recovery_place(t->state, &preview, volume, &placement)) {
         placement.command.job = backups_random_id();
+        placement.command.has_evict = placement.command.evict = t->target->recovery_evicts;
         t->work->waiting_since_ms = 0;
         backups_propose(t->context, COMMAND_OF(volume_recover, &placement.command));
         return;

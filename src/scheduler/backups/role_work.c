@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/backups/role_work.h"
 
+#include <stdio.h>
+
 #include "base/clock.h"
 #include "scheduler/node/backup_secrets.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/planner/backup_manifest.h"
+#include "scheduler/state/backups/backup_holds.h"
+#include "wire/utf8.h"
 
 typedef Conclave__BackupLink__Order Order;
 
@@ -102,10 +106,18 @@ static void result_propose(struct backup_context *context, const struct backup_r
     backups_release(context, r, &end);
 }
 
+static void slowness_propose(struct backup_context *context, const struct backup_repository *r, const char *reported) {
+    char reason[BACKUP_ERROR_MAX + 1];
+    if (!*reported || *r->slowness || state_config(context->lead->state)->level < BACKUP_HOLDS_LEVEL) return;
+    (void)snprintf(reason, sizeof reason, "%s", reported);
+    backups_propose(context, COMMAND(backup_slow, .lease = r->lease, .role = r->role, .reason = utf8_repair(reason)));
+}
+
 void role_work_status(struct backup_context *context, uint32_t agent, const Conclave__BackupLink__Status *status,
                       uint64_t asked_ms) {
     const struct backup_repository *r = backups_repository_of_lease(context->lead->state, status->id);
     if (!r || r->agent != agent || backup_lease_has_expired(&context->leases, r, clock_mono_ms())) return;
+    if (status->slowness && status->state == ORDER_STATE(RUNNING)) slowness_propose(context, r, status->slowness);
     if (status->state == ORDER_STATE(RUNNING))
         backups_renew(context, (struct lease_request){r->lease, asked_ms, lease_send, context});
     else

@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/hex.h"
+#include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/points/point_origin.h"
 
@@ -69,6 +70,26 @@ static Conclave__Backup__Image *image_make(const struct image *image, const stru
     return entry;
 }
 
+static void kept_volumes_add(const struct state *state, Conclave__Backup__Manifest *m, struct arena *arena) {
+    const struct backup_target *target = state_backup_target(state);
+    if (!target) return;
+    m->has_kept_incomplete = m->kept_incomplete = target->adopts_pins;
+    m->kept_volumes = arena_alloc(arena, target->snapshots * sizeof(void *));
+    for (const struct point *p = NULL; m->kept_volumes && (p = state_point_next(state, p ? p->number : 0));) {
+        if ((!p->pinned && !backup_is_held(state, p)) || p->damaged) continue;
+        CHECK(point_is_backup(p));
+        Conclave__Backup__KeptVolume *kept =
+            ARENA_MESSAGE(arena, Conclave__Backup__KeptVolume, CONCLAVE__BACKUP__KEPT_VOLUME__INIT);
+        if (!kept) return;
+        kept->volume = volume_make(p, arena);
+        kept->has_pinned = kept->pinned = p->pinned;
+        kept->name = *p->label ? p->label : NULL;
+        kept->has_held_ms = backup_is_held(state, p);
+        kept->held_ms = kept->has_held_ms ? p->held_until_ms - state_cluster_ms(state) : 0;
+        m->kept_volumes[m->n_kept_volumes++] = kept;
+    }
+}
+
 Conclave__Backup__Manifest *backup_manifest_make(const struct state *state, uint64_t wall_ms, struct arena *arena) {
     Conclave__Backup__Manifest *m = ARENA_MESSAGE(arena, Conclave__Backup__Manifest, CONCLAVE__BACKUP__MANIFEST__INIT);
     if (!m) return NULL;
@@ -88,6 +109,7 @@ Conclave__Backup__Manifest *backup_manifest_make(const struct state *state, uint
         const struct image_backup *backup = image_backup(state, i);
         if (backup) m->images[m->n_images++] = image_make(i, backup, arena);
     }
+    kept_volumes_add(state, m, arena);
     return arena->error ? NULL : m;
 }
 
@@ -118,19 +140,53 @@ static const struct point *point_of_entry(const struct state *state, const Concl
     return p && !strcmp(p->snapshot, entry->snapshot) && !strcmp(p->role, entry->point->role) ? p : NULL;
 }
 
-/* Each phase examines the entry at the cursor, or returns false if there is none. */
-
-static bool volume_learn(const struct slice *s) {
-    if (s->r->cursor == s->kept->n_volumes) return false;
-    const Conclave__Backup__Volume *entry = s->kept->volumes[s->r->cursor++];
-    if (point_of_entry(s->state, entry) || !point_backup_valid(entry->point)) return true;
+static void entry_learn(const struct slice *s, const Conclave__Backup__Volume *entry) {
+    if (point_of_entry(s->state, entry) || !point_backup_valid(entry->point)) return;
     Conclave__Log__BackupInventory__Volume *found =
         ARENA_MESSAGE(s->arena, Conclave__Log__BackupInventory__Volume, CONCLAVE__LOG__BACKUP_INVENTORY__VOLUME__INIT);
-    if (!found) return true;
+    if (!found) return;
     found->point = entry->point;
     found->snapshot = entry->snapshot;
     found->machine = entry->machine;
     s->command->volumes[s->command->n_volumes++] = found;
+}
+
+/* Each phase examines the entry at the cursor, or returns false if there is none. */
+
+static bool volume_learn(const struct slice *s) {
+    if (s->r->cursor == s->kept->n_volumes) return false;
+    entry_learn(s, s->kept->volumes[s->r->cursor++]);
+    return true;
+}
+
+static bool kept_volume_learn(const struct slice *s) {
+    if (s->r->cursor == s->kept->n_kept_volumes) return false;
+    entry_learn(s, s->kept->kept_volumes[s->r->cursor++]->volume);
+    return true;
+}
+
+static bool pin_adopt(const struct slice *s) {
+    if (s->r->cursor == s->kept->n_kept_volumes) return false;
+    const Conclave__Backup__KeptVolume *entry = s->kept->kept_volumes[s->r->cursor++];
+    const struct point *point = point_of_entry(s->state, entry->volume);
+    Conclave__Log__BackupInventory__Pin *pin =
+        ARENA_MESSAGE(s->arena, Conclave__Log__BackupInventory__Pin, CONCLAVE__LOG__BACKUP_INVENTORY__PIN__INIT);
+    if (!point || !pin) return true;
+    pin->point = point->id;
+    pin->has_pinned = pin->pinned = entry->pinned;
+    pin->name = entry->name && strlen(entry->name) <= PIN_NAME_MAX ? entry->name : NULL;
+    pin->has_held_ms = entry->has_held_ms;
+    pin->held_ms = entry->held_ms;
+    s->command->pins[s->command->n_pins++] = pin;
+    return true;
+}
+
+/* If a command was lost, the RETAIN must fail, so that the adoption is repeated. */
+static bool pin_confirm(const struct slice *s) {
+    if (s->r->cursor == s->kept->n_kept_volumes) return false;
+    const Conclave__Backup__KeptVolume *entry = s->kept->kept_volumes[s->r->cursor++];
+    const struct point *point = point_of_entry(s->state, entry->volume);
+    if (!point || (entry->pinned && !point->pinned) || (entry->held_ms && !point->held_until_ms)) s->r->unrecorded++;
     return true;
 }
 
@@ -191,19 +247,21 @@ static bool image_sweep(const struct slice *s) {
 }
 
 static size_t entry_count(const Conclave__Log__BackupInventory *c) {
-    return c->n_volumes + c->n_images + c->n_expired_points + c->n_expired_images;
+    return c->n_volumes + c->n_images + c->n_expired_points + c->n_expired_images + c->n_pins;
 }
 
 bool backup_reconciler_step(struct backup_reconciler *r, const struct state *state,
                             const Conclave__Backup__Result *kept, struct arena *arena,
                             Conclave__Log__BackupInventory *ret) {
-    static bool (*const phases[])(const struct slice *) = {volume_learn, image_learn,  volume_mark,
-                                                           image_mark,   volume_sweep, image_sweep};
+    static bool (*const phases[])(const struct slice *) = {volume_learn, kept_volume_learn, pin_adopt,
+                                                           pin_confirm,  image_learn,       volume_mark,
+                                                           image_mark,   volume_sweep,      image_sweep};
     const struct slice s = {r, state, kept, arena, ret};
     conclave__log__backup_inventory__init(ret);
     ret->lease = state_backup_repository(state, CLUSTER_REPOSITORY)->lease;
     ret->volumes = arena_alloc(arena, BACKUP_INVENTORY_MAX * sizeof(void *));
     ret->images = arena_alloc(arena, BACKUP_INVENTORY_MAX * sizeof(void *));
+    ret->pins = arena_alloc(arena, BACKUP_INVENTORY_MAX * sizeof(void *));
     ret->expired_points = arena_alloc(arena, BACKUP_INVENTORY_MAX * sizeof(uint64_t));
     ret->expired_images = arena_alloc(arena, BACKUP_INVENTORY_MAX * sizeof(uint64_t));
     if (arena->error) return false;

@@ -5,11 +5,13 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/command.h"
 #include "wire/utf8.h"
 
 #define SLICE_RECORDS  500
 #define PUBLISH_GAP_MS 30000 /* between two manifests for scheduled uploads */
+#define PIN_GAP_MS     5000  /* likewise for pins and holds */
 #define RECONCILED_MS  60000 /* how long a RETAIN vouches that no other cluster has taken over the target */
 
 struct scan {
@@ -265,6 +267,7 @@ static bool write_is_due(const struct scan *s) {
     if (s->cluster_ms < s->cluster->retry_ms) return false;
     if (t->unclaimed || s->wall_ms >= cluster_backup_due_ms(t, s->wall_ms)) return true;
     if (s->pass->run && !s->pass->has_long_upload) return false;
+    if (backup_pins_are_pending(t) && has_elapsed(t->written_wall_ms, PIN_GAP_MS, s->wall_ms)) return true;
     if (s->cluster->failures || has_elapsed(t->written_wall_ms, CLUSTER_BACKUP_INTERVAL_MS, s->wall_ms)) return true;
     return t->uploads > t->published && !s->pass->has_uploads &&
            has_elapsed(t->written_wall_ms, PUBLISH_GAP_MS, s->wall_ms);

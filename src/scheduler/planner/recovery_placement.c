@@ -2,11 +2,14 @@
 #include "scheduler/planner/recovery_placement.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/volumes/volume_space.h"
+#include "scheduler/state/backups/backups.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/points/point_origin.h"
+#include "scheduler/state/volumes/replicas.h"
 
 #define GROUP_PASSES 8 /* over all services, which bounds the time on the state thread */
 
@@ -158,4 +161,46 @@ bool recovery_place(const struct state *state, const struct loss_preview *agents
             candidate_try(state, agents, agent, &best_cost, ret);
     if (ret->command.agent) return true;
     return data_obstacle_set(&ret->obstacle, "blocked", "no machine can store the volume: join or undrain an agent");
+}
+
+/* ---- backup tests ---- */
+
+/* Returns the disk space that would remain, or 0 if the machine is not suitable. */
+static uint64_t test_space_left(const struct state *state, const struct loss_preview *agents, const struct agent *agent,
+                                const struct volume *const *volumes, size_t count) {
+    uint64_t available = agents->free_bytes(agents->ctx, agent);
+    struct data_obstacle ignored = {0};
+    struct cost cost = {0};
+    if (available == UINT64_MAX) return 0; /* unknown */
+    for (size_t i = 0; i < count; i++) {
+        const struct point *backup = volume_backup(state, volumes[i]);
+        if (volume_agent(state, volumes[i]) == agent || volume_has_side_on(volumes[i], agent)) return 0;
+        if (!writers_fit(state, volumes[i], agent, &cost, &ignored) || cost.is_full) return 0;
+        if (backup) available -= MIN(available, backup->bytes);
+    }
+    return available;
+}
+
+const struct agent *backup_test_place(const struct state *state, const struct loss_preview *agents,
+                                      const struct point *backup) {
+    const struct volume *original = point_volume(state, backup), *volumes[VOLUME_JOB_ITEMS_MAX] = {original};
+    const struct agent *best = NULL;
+    uint64_t most = 0;
+    size_t count = 1;
+    if (!original) return NULL;
+    const char *stack = volume_stack_name(original);
+    for (const struct volume *v = NULL;
+         *stack && count < VOLUME_JOB_ITEMS_MAX && (v = state_volume_next(state, v ? v->number : 0));)
+        if (v != original && volume_has_data(v) && !strcmp(v->role, original->role) &&
+            !strcmp(volume_stack_name(v), stack))
+            volumes[count++] = v;
+    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));) {
+        if (!agents->is_connected(agents->ctx, a) || agent_drains(a) || a->ephemeral || !agent_keeps_points(a))
+            continue;
+        const uint64_t left = test_space_left(state, agents, a, volumes, count);
+        if (left <= most) continue;
+        best = a;
+        most = left;
+    }
+    return best;
 }

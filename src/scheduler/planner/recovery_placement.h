@@ -17,4 +17,9 @@ struct recovery_placement {
 bool recovery_place(const struct state *state, const struct loss_preview *agents, const struct volume *lost,
                     struct recovery_placement *ret);
 
+/* Chooses a machine for testing a backup that stores no volume of its stack, has the space for all of them, and can
+ * start their writers now. Returns NULL if there is none. */
+const struct agent *backup_test_place(const struct state *state, const struct loss_preview *agents,
+                                      const struct point *backup);
+
 #endif

@@ -134,6 +134,8 @@
     X(point_mirror, PointMirror, 6)                                                                                    \
     X(backup_unpin, BackupUnpin, 6)                                                                                    \
     X(job_rewind, JobRewind, 5)                                                                                        \
+    X(backup_cancel, BackupCancel, 6)                                                                                  \
+    X(backup_slow, BackupSlow, 6)                                                                                      \
     X(backup_key_reserve, BackupKeyReserve, 5)                                                                         \
     X(backup_key_reveal, BackupKeyReveal, 5)                                                                           \
     X(incident_change, IncidentChange, 5)                                                                              \
@@ -182,6 +184,9 @@
     X(log, point_inventory, 1510, 6)                                                                                   \
     X(log, point_inventory, 1511, 6)                                                                                   \
     X(log, point_inventory, 1512, 6)                                                                                   \
+    X(log, stack_rollback, 1550, 6)                                                                                    \
+    X(log, volume_recover, 1550, 6)                                                                                    \
+    X(log, backup_inventory, 1550, 6)                                                                                  \
     X(log, command, 5, 5)                                                                                              \
     X(log, member_replace, 1130, 5)                                                                                    \
     X(log, config, 1150, 5)                                                                                            \

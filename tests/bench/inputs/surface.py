@@ -46,6 +46,7 @@ REASONS = {
         command:backup_tested command:backup_begin command:backup_end command:backup_inventory
         command:volume_recover command:backup_key_reserve command:backup_key_reveal""",
     "It needs a backup, and walks at most 100,000 restore points.": "command:backup_pin command:backup_unpin",
+    "It needs an upload, and changes at most two records.": "command:backup_cancel command:backup_slow",
     "It needs a backup target, and names at most 2,000 agents.": "command:recovery_begin command:recovery_step",
     "It copies at most 256 KiB, and names at most 1,000 agents.": "command:drill_begin command:drill_step",
     "It has no fields, and stores one idempotency key.": "command:request_record",

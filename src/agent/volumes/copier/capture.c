@@ -144,7 +144,8 @@ static int space_request(const struct capture *c, struct err *err) {
         (void)tree_survey(s->options.from_fd, space_add, &needed);
     }
     const struct disk_room room = disk_room_of(fd);
-    if (disk_space_await(COPIER_FD_CACHE, fd, room.reserve + needed.bytes, DISK_REQUIRED)) return 0;
+    const enum disk_need need = c->request.has_fallback ? DISK_OPTIONAL : DISK_REQUIRED;
+    if (disk_space_await(COPIER_FD_CACHE, fd, room.reserve + needed.bytes, need)) return 0;
     return err_with_cause(
         err, ERR_CAUSE_DISK_FULL,
         err_set(err, ERR_LIMIT,

@@ -17,6 +17,7 @@ struct capture_request {
     uint64_t max_pause_ms;
     uint64_t recheck_bytes; /* struct mirror_options */
     uint64_t volume_count;
+    bool has_fallback; /* the agent tries again if space is short, so that raises no alarm */
 };
 
 struct capture_volume {               /* relative paths start at the work directory */

@@ -245,3 +245,9 @@ int snapshot_take(struct service_client *c, const struct snapshot_request *reque
     if (rc == 0 && !request->temporary) snapshot_report(c, *ret);
     return rc;
 }
+
+void eviction_suggest(const VolumeJob *job) {
+    if (job && job->lacks_space)
+        stack_report("note: --evict makes space by deleting the role's recent trash, replaced data and automatic "
+                     "snapshots");
+}

@@ -54,4 +54,9 @@ int restored_users_await(struct service_client *c, const VolumeJob *job, uint64_
 /* Returns " --role ROLE" for a suggested command, or "" for the default role. */
 const char *role_argument(struct service_client *c, const char *role);
 
+#define EVICT_FLAG(evict)                                                                                              \
+    { "evict", FLAG_BOOL, &(evict), .help = "if space is short, delete the role's restore points, except manual ones" }
+/* Names that flag if the job, which may be NULL, has failed for lack of space. */
+void eviction_suggest(const VolumeJob *job);
+
 #endif

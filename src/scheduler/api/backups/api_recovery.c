@@ -211,8 +211,9 @@ void serve_start_recovery(struct call *call) {
         agents[count] = agent->number;
         generations[count++] = machine->has_generation ? machine->generation : agent_generation(agent);
     }
-    const struct command *begin = COMMAND(recovery_begin, .agents = agents, .n_agents = count,
-                                          .generations = generations, .n_generations = count);
+    const struct command *begin =
+        COMMAND(recovery_begin, .agents = agents, .n_agents = count, .generations = generations, .n_generations = count,
+                .has_evict = body->evict, .evict = body->evict);
     call_propose(call, begin, NULL);
 }
 

@@ -10,6 +10,8 @@
 #include "scheduler/api/points/point_calls.h"
 #include "scheduler/api/volumes/reserved_machines.h"
 #include "scheduler/api/volumes/volume_rights.h"
+#include "scheduler/backups/recovery_work.h"
+#include "scheduler/planner/recovery_placement.h"
 #include "scheduler/planner/volumes/point_placement.h"
 #include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/points/data_plan.h"
@@ -72,6 +74,11 @@ static bool volume_check(const struct call *call, uint64_t number) {
     return false;
 }
 
+void serve_cancel_volume_backup(struct call *call) {
+    const uint64_t volume = call->args->number;
+    if (volume_check(call, volume)) call_propose(call, COMMAND(backup_cancel, .volume = volume), NULL);
+}
+
 void serve_create_volume_snapshot(struct call *call) {
     const Conclave__PointApi__Snapshot *body = call_body_or_reply(call);
     Conclave__Log__VolumeSnapshot snapshot = CONCLAVE__LOG__VOLUME_SNAPSHOT__INIT;
@@ -126,11 +133,17 @@ void serve_restore_volume(struct call *call) {
     restore.new_name = body->name;
     restore.has_evict = restore.evict = body->evict;
     if (body->machine && !home_select(call, point, body->machine, &restore)) return;
+    if (body->apart && !body->machine && point_is_backup(point)) {
+        const struct loss_preview agents = recovery_preview(call->parts->agents);
+        const struct agent *agent = backup_test_place(state, &agents, point);
+        restore.has_agent = agent != NULL;
+        restore.agent = agent ? agent->number : 0;
+    }
     if (!data_plan_of_restore(state, &restore, &plan)) {
         obstacle_reply(call, &plan.obstacle);
         return;
     }
-    if (!body->machine && !plan.items[0].volume && point_is_backup(point))
+    if (!restore.has_agent && !plan.items[0].volume && point_is_backup(point))
         backup_restore_place(state, agents_free_space(call->parts->agents), &restore, &plan);
     /* A removed volume may return to the machine that still stores its data, even if that is now reserved. */
     const struct data_item *item = &plan.items[0];

@@ -174,6 +174,7 @@ static Conclave__Log__StackRollback command_of(const struct state *state, const 
     command.has_keep_secrets = command.keep_secrets = body->keep_secrets;
     command.has_with_data = command.with_data = body->with_data;
     command.has_prepare_data = command.prepare_data = body->prepare_data;
+    command.has_evict = command.evict = body->evict;
     command.has_job = state_keeps_points(state);
     command.job = command.has_job ? volume_job_id_new() : 0;
     return command;

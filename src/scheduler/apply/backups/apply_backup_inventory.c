@@ -74,7 +74,7 @@ static bool image_learn(struct apply *a, const Conclave__Log__BackupInventory__I
 enum outcome_code apply_backup_inventory(struct apply *a, const Inventory *c) {
     const struct backup_repository *r = state_backup_repository(a->state, CLUSTER_REPOSITORY);
     bool changed = false;
-    if (c->n_volumes + c->n_images + c->n_expired_points + c->n_expired_images > BACKUP_INVENTORY_MAX)
+    if (c->n_volumes + c->n_images + c->n_expired_points + c->n_expired_images + c->n_pins > BACKUP_INVENTORY_MAX)
         return apply_refuse(a, "A command can list at most %d backups", BACKUP_INVENTORY_MAX);
     if (!r || !c->lease || r->lease != c->lease || r->revoked || r->work != BACKUP_WORK(RETAIN))
         return OUTCOME_NO_CHANGE;
@@ -86,5 +86,7 @@ enum outcome_code apply_backup_inventory(struct apply *a, const Inventory *c) {
         changed |= volume_learn(a, c->volumes[i]);
     for (size_t i = 0; i < c->n_images; i++)
         changed |= image_learn(a, c->images[i]);
+    for (size_t i = 0; i < c->n_pins; i++)
+        changed |= backup_pin_adopt(a->state, c->pins[i]);
     return changed ? OUTCOME_OK : OUTCOME_NO_CHANGE;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "scheduler/apply/apply.h"
+#include "scheduler/apply/backups/apply_backup_holds.h"
 #include "scheduler/state/backups/backup_change.h"
 #include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/backups/cache_volumes.h"
@@ -35,6 +36,11 @@ static void maintenance_revoke(struct state *state) {
         if (r->lease && backup_work_is_maintenance(r->work)) backup_repository_change(state, r)->revoked = true;
 }
 
+static void target_forget(struct apply *a) {
+    all_spares_withdraw(a);
+    backups_clear(a->state);
+}
+
 enum outcome_code apply_backup_target_set(struct apply *a, const Conclave__Log__BackupTargetSet *c) {
     struct state *state = a->state;
     const struct backup_target *old = state_backup_target(state);
@@ -47,14 +53,17 @@ enum outcome_code apply_backup_target_set(struct apply *a, const Conclave__Log__
     if (replaces && backups_are_in_use(state, NULL)) return apply_refuse(a, IN_USE);
 
     if (replaces)
-        backups_clear(state);
+        target_forget(a);
     else if (old && old->append_only != (c->append_only != 0))
         maintenance_revoke(state);
     if (!state_backup_target(state)) (void)record_put(state, RECORD_BACKUP_TARGET, ++state->backup_target_last);
     struct backup_target *target = backup_target_change(state);
     struct backup_repository *cluster = backup_repository_use(a, CLUSTER_REPOSITORY);
     settings_store(a, target, c);
-    if (c->incarnation > backups_incarnation(state)) {
+    const bool takes_over = c->incarnation > backups_incarnation(state);
+    if (state_config(state)->level >= BACKUP_HOLDS_LEVEL && (takes_over || ((!old || replaces) && !c->created)))
+        target->adopts_pins = true;
+    if (takes_over) {
         target->incarnation = c->incarnation;
         target->unclaimed = true;
         maintenance_revoke(state);
@@ -107,7 +116,7 @@ enum outcome_code apply_backup_target_remove(struct apply *a, const Conclave__Lo
     (void)c;
     if (!state_backup_target(a->state)) return OUTCOME_NO_CHANGE;
     if (backups_are_in_use(a->state, NULL)) return apply_refuse(a, IN_USE);
-    backups_clear(a->state);
+    target_forget(a);
     for (const struct stack_record *s = NULL; (s = state_stack_next(a->state, s ? s->number : 0));)
         if (s->tested_wall_ms) stack_result_set(stack_change(a->state, s), 0, 0, NULL);
     return OUTCOME_OK;

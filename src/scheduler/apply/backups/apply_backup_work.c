@@ -61,6 +61,7 @@ enum outcome_code apply_backup_begin(struct apply *a, const Begin *c) {
     r->revoked = false;
     r->subject = c->subject;
     r->point = 0;
+    text_set(&r->slowness, "");
     r->run = state->backup_run_last;
     r->verifies = r->verified_run < state->backup_run_last || state->cluster_ms >= r->verify_ms;
     text_set(&r->machine, c->agent ? state_agent(state, c->agent)->hostname : "");
@@ -156,6 +157,28 @@ static void volume_upload_end(struct apply *a, struct backup_repository *r, cons
     volume->backup_run = r->run;
     text_set(&volume->backup_error, "");
     if (volume->upload_point == source->id) volume->upload_point = 0;
+}
+
+/* The next snapshot is uploaded as usual. */
+enum outcome_code apply_backup_cancel(struct apply *a, const Conclave__Log__BackupCancel *c) {
+    const struct volume *found = state_volume(a->state, c->volume);
+    if (!found) return OUTCOME_NOT_FOUND;
+    const struct backup_repository *r = state_backup_repository(a->state, found->role);
+    const bool is_running = volume_is_uploading(a->state, found);
+    if (!is_running && !(found->upload_point && volume_is_backed_up(a->state, found))) return OUTCOME_NO_CHANGE;
+    if (is_running) backup_repository_change(a->state, r)->revoked = true;
+    volume_fail(a->state, found, found->upload_run, "a user has canceled the upload", 0);
+    volume_change(a->state, found)->upload_point = 0;
+    volume_tell(a, found);
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_backup_slow(struct apply *a, const Conclave__Log__BackupSlow *c) {
+    const struct backup_repository *r = state_backup_repository(a->state, c->role);
+    if (!*c->reason || strlen(c->reason) > BACKUP_ERROR_MAX) return apply_refuse(a, "The reason is malformed");
+    if (!r || !c->lease || r->lease != c->lease || *r->slowness) return OUTCOME_NO_CHANGE;
+    text_set(&backup_repository_change(a->state, r)->slowness, c->reason);
+    return OUTCOME_OK;
 }
 
 static void image_upload_end(struct apply *a, struct backup_repository *r, const End *c) {
@@ -280,7 +303,10 @@ static void maintenance_end(struct apply *a, struct backup_repository *r, const 
         r->checks++;
     }
     if (r->work != BACKUP_WORK(RETAIN)) return;
-    backup_target_change(a->state)->reconciled = true;
+    /* A RETAIN that adopts pins deletes no manifest, so another one must follow before any prune. */
+    struct backup_target *target = backup_target_change(a->state);
+    target->reconciled = !target->adopts_pins;
+    target->adopts_pins = false;
     cluster_backups_clear(a->state);
     cluster_backups_add(a->state, c);
 }

@@ -32,6 +32,7 @@ enum outcome_code apply_recovery_begin(struct apply *a, const Conclave__Log__Rec
     target->recovery_phase = RECOVERY_PHASE(FORGETTING);
     target->recovery_first_job = first_job_number(a->state);
     target->recovery_volume = 0;
+    target->recovery_evicts = c->evict;
     bytes_set(&target->recovery_machines, c->n_agents ? machines : NULL, c->n_agents * RECOVERY_MACHINE_BYTES);
     text_set(&target->recovery_notes, "");
     return OUTCOME_OK;

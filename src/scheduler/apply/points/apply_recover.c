@@ -14,6 +14,7 @@ enum outcome_code apply_volume_recover(struct apply *a, const Conclave__Log__Vol
     if (!data_plan_of_recovery(a->state, c, &plan)) return data_obstacle_refuse(a, &plan.obstacle);
     const struct volume *first = state_volume(a->state, c->volumes[0]);
     struct volume_job *job = volume_job_add(a, c->job, first->role, POINT_CAUSE(RESTORE), VOLUME_JOB_PREPARING);
+    job->evicts = c->evict;
     restore_items_add(a, job, &plan);
     for (uint32_t i = 0; i < job->item_count; i++) {
         struct volume_job_item *item = volume_job_item_change(a->state, job, i);

@@ -66,6 +66,7 @@ struct volume_job *rollback_job_begin(struct apply *a, const struct stack_record
     job->force = c->force;
     job->keep_secrets = c->keep_secrets;
     job->with_data = c->with_data;
+    job->evicts = c->evict;
     if (plan->waits) bytes_set(&job->skipped_machines, c->skipped_machines.data, c->skipped_machines.len);
     job->from = stack_latest(stack)->ordinal;
     if (!plan->waits) restore_items_add(a, job, plan);

@@ -111,7 +111,7 @@ static void scheduled_items_check(struct apply *a, struct volume_job *job) {
     struct data_obstacle space = {0};
     for (uint32_t i = 0; i < count; i++)
         volumes[i] = state_volume(a->state, volume_job_item(a->state, job, i)->volume);
-    if (count) (void)snapshot_space_check(a->state, volumes, count, &space);
+    if (count) (void)snapshot_space_check(a->state, volumes, count, job->cause, &space);
     for (uint32_t i = 0; i < count; i++) {
         struct data_obstacle obstacle = space;
         struct volume *volume = volume_change(a->state, volumes[i]);

@@ -3,14 +3,19 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/alarm_quota.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
 #include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/backups/restore_tests.h"
+#include "scheduler/state/volumes/replicas.h"
 
-#define ADVICE_BYTES (BACKUP_ERROR_MAX + 64)
+#define ROLE_FLAG_BYTES  (STATE_ID_MAX + 16)
+#define GROWTH_MS        (UINT64_C(7) * 24 * 3600 * 1000)
+#define GROWTH_MIN_SHARE 20 /* Every volume is expected to grow by this part of its size. */
+#define ADVICE_BYTES     (BACKUP_ERROR_MAX + 64)
 
 /* A stored error has both the cause and the remedy, and is too long for an alarm's text. */
 static const char *advice(const char *error, char ret[ADVICE_BYTES]) {
@@ -125,14 +130,17 @@ static const struct volume *shrunk_volume(const struct state *state, const struc
     return latest && backup_has_shrunk(point, latest) ? volume : NULL;
 }
 
-void backup_warnings(const struct state *state, backup_role_filter *is_wanted, const void *ctx, struct alarms *ret) {
+static void role_flag_write(const char *role, char ret[ROLE_FLAG_BYTES]) {
+    (void)snprintf(ret, ROLE_FLAG_BYTES, strcmp(role, "*") ? " --role %s" : "%.0s", role);
+}
+
+static void holds_check(const struct state *state, backup_role_filter *is_wanted, const void *ctx, struct alarms *ret) {
     struct alarm_quota quota = {0};
-    char next[sizeof ret->items->next], role[STATE_ID_MAX + 16];
-    if (!state_backup_target(state)) return;
+    char next[sizeof ret->items->next], role[ROLE_FLAG_BYTES];
     for (const struct point *p = NULL; (p = state_point_next(state, p ? p->number : 0));) {
         const struct volume *volume = shrunk_volume(state, p);
         if (!volume || (is_wanted && !is_wanted(ctx, p->role)) || !alarm_quota_take(&quota, p->role)) continue;
-        (void)snprintf(role, sizeof role, strcmp(p->role, "*") ? " --role %s" : "%.0s", p->role);
+        role_flag_write(p->role, role);
         (void)snprintf(next, sizeof next,
                        "if it has lost data, run conclave volume restore %.200s --from " POINT_ID_FORMAT
                        "%.200s; otherwise, run conclave backup unpin %.200s " POINT_ID_FORMAT "%.200s",
@@ -142,6 +150,58 @@ void backup_warnings(const struct state *state, backup_role_filter *is_wanted, c
                    " is held",
                    p->name, p->bytes >> 10, volume_backup(state, volume)->bytes >> 10, p->id);
         alarms_last_about(ret, p->number);
+        alarms_last_only_warns(ret);
+    }
+}
+
+static void uploads_check(const struct state *state, backup_role_filter *is_wanted, const void *ctx,
+                          struct alarms *ret) {
+    char next[sizeof ret->items->next], role[ROLE_FLAG_BYTES];
+    for (const struct backup_repository *r = NULL; (r = backup_repository_after(state, r));) {
+        const struct volume *volume = *r->slowness ? state_volume(state, r->subject) : NULL;
+        if (!volume || !volume_is_uploading(state, volume) || (is_wanted && !is_wanted(ctx, r->role))) continue;
+        role_flag_write(r->role, role);
+        (void)snprintf(next, sizeof next,
+                       "the role's other backups wait for it; move that file to a volume with x-backup: false, and run "
+                       "conclave backup cancel %.200s%.200s",
+                       volume->name, role);
+        alarms_add(ret, "VOLUME_BACKUP_SLOW", 0, next, "the upload of volume %.50s is slow: %.140s", volume->name,
+                   r->slowness);
+        alarms_last_about(ret, volume->number);
+        alarms_last_only_warns(ret);
+    }
+}
+
+void backup_warnings(const struct state *state, backup_role_filter *is_wanted, const void *ctx, struct alarms *ret) {
+    if (!state_backup_target(state)) return;
+    holds_check(state, is_wanted, ctx, ret);
+    uploads_check(state, is_wanted, ctx, ret);
+}
+
+/* A volume is expected to grow as much as in the week before its latest backup. */
+static uint64_t expected_growth(const struct state *state, const struct volume *v) {
+    const struct point *latest = volume_backup(state, v);
+    uint64_t smallest = v->bytes;
+    for (const struct point *p = NULL; latest && (p = backup_of_mark_after(state, v->mark, p));)
+        if (time_add(p->wall_ms, GROWTH_MS) >= latest->wall_ms) smallest = MIN(smallest, p->bytes);
+    return MAX(v->bytes - smallest, v->bytes / GROWTH_MIN_SHARE);
+}
+
+/* The growth of a local volume counts twice: it takes free space, and enlarges the copy. */
+void backup_space_warnings(const struct state *state, snapshot_space_fn *space_of, void *ctx, struct alarms *ret) {
+    struct alarm_quota quota = {0};
+    if (backups_suspension(state)) return;
+    for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));) {
+        const uint64_t space = v->bytes && volume_is_backed_up(state, v) ? space_of(ctx, v) : UINT64_MAX;
+        if (space / 3 >= v->bytes || *v->snapshot_error) continue; /* A failure has its own alarm. */
+        const uint64_t growth = expected_growth(state, v) * (volume_replicated(v) ? 1 : 2);
+        if (v->bytes + growth <= space || !alarm_quota_take(&quota, v->role)) continue;
+        alarms_add(ret, "VOLUME_BACKUP_SPACE", 0,
+                   "free disk space or enlarge the disk, or move the volume with conclave volume move",
+                   "backups of volume %.60s may soon fail: their temporary copy needs %" PRIu64
+                   " MB, and %.40s has %" PRIu64 " MB for it",
+                   v->name, v->bytes >> 20, volume_machine(state, v), space >> 20);
+        alarms_last_about(ret, v->number);
         alarms_last_only_warns(ret);
     }
 }

@@ -9,6 +9,7 @@
 #include "scheduler/reader/backups/backup_dependencies.h"
 #include "scheduler/reader/volumes/point_rows.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
+#include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/backups/restore_tests.h"
 #include "scheduler/state/points/data_plan.h"
@@ -209,6 +210,7 @@ static void target_write(struct json_writer *w, const struct state *state, const
     member_u64(w, "finished_run", target->finished_run);
     if (*target->run_error) member_string(w, "run_error", target->run_error);
     if (*target->run_snapshot) member_string(w, "run_backup", target->run_snapshot);
+    if (backup_pins_are_pending(target)) member_bool(w, "pins_pending", true);
     problems_write(w, state);
     json_end_object(w);
 }

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "scheduler/state/backups/backup_groups.h"
+#include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/points/point_change.h"
 #include "scheduler/state/backups/recovery.h"
 #include "scheduler/state/volumes/volume_change.h"
@@ -156,9 +157,11 @@ void backups_begin_incarnation(struct state *state) {
     bytes_set(&target->recovery_machines, NULL, 0);
     text_set(&target->recovery_notes, "");
     target->unclaimed = true;
+    target->adopts_pins = state_config(state)->level >= BACKUP_HOLDS_LEVEL;
     if (target->incarnation && target->incarnation < UINT32_MAX) target->incarnation++;
     target->superseded = false;
     target->reconciled = false;
+    target->recovery_evicts = false;
     target->published = target->uploads;
     target->run = target->finished_run;
     for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));)

@@ -61,6 +61,16 @@ static bool pin_name_valid(const char *name) {
     return name[strspn(name, HEX_DIGITS)] != '\0';
 }
 
+static const struct point *pin_name_owner(const struct state *state, const struct point *point, const char *name) {
+    for (const struct point *p = NULL; *name && (p = point_of_name_after(state, point->role, point->name, p));)
+        if (p != point && !strcmp(p->label, name)) return p;
+    return NULL;
+}
+
+bool backup_pin_name_is_free(const struct state *state, const struct point *point, const char *name) {
+    return pin_name_valid(name) && !pin_name_owner(state, point, name);
+}
+
 static unsigned team_pin_count(const struct state *state, const char *role) {
     char buffer[ID_BYTES_MAX + 1];
     const char *team = role_top_level(role, buffer);
@@ -85,13 +95,13 @@ int backup_pin_check(const struct state *state, const struct point *point, const
         return err_set(err, ERR_EXISTS,
                        "Backup " POINT_ID_FORMAT " awaits the uploads of its stack's other volumes: try again later",
                        point->id);
-    for (const struct point *p = NULL; (p = point_of_name_after(state, point->role, point->name, p));) {
-        count += p->pinned;
-        if (p != point && *name && !strcmp(p->label, name))
-            return err_set(err, ERR_EXISTS,
-                           "Backup " POINT_ID_FORMAT " has that name: unpin it, or choose another name", p->id);
-    }
+    const struct point *owner = pin_name_owner(state, point, name);
+    if (owner)
+        return err_set(err, ERR_EXISTS, "Backup " POINT_ID_FORMAT " has that name: unpin it, or choose another name",
+                       owner->id);
     if (point->pinned) return 0;
+    for (const struct point *p = NULL; (p = point_of_name_after(state, point->role, point->name, p));)
+        count += p->pinned;
     if (count >= VOLUME_PINS_MAX)
         return err_set(err, ERR_LIMIT, "A volume can have at most %d pinned backups: unpin one", VOLUME_PINS_MAX);
     if (team_pin_count(state, point->role) >= TEAM_PINS_MAX)

@@ -2,7 +2,10 @@
  * Backups of volumes that outlive the retention. Pure.
  *
  * A user pins a backup, and may name it. The masters hold a backup if the next one is much smaller, because the
- * application may have lost its data. Both keep the backup's record, so that no prune deletes it. */
+ * application may have lost its data. Both keep the backup's record, so that no prune deletes it.
+ *
+ * Each manifest lists them too. A cluster that begins to use an existing target, or whose state was restored, adopts
+ * those of the latest manifest before it deletes anything there. */
 #ifndef CONCLAVE_SCHEDULER_STATE_BACKUPS_BACKUP_HOLDS_H
 #define CONCLAVE_SCHEDULER_STATE_BACKUPS_BACKUP_HOLDS_H
 
@@ -26,6 +29,13 @@ const struct point *volume_previous_backup(const struct state *state, const stru
 /* Returns the hold to give up if the volume has too many, or NULL. */
 const struct point *volume_excess_hold(const struct state *state, const struct volume *volume);
 
+/* Whether the target has yet to learn of a pin, a hold or a release. */
+static inline bool backup_pins_are_pending(const struct backup_target *target) {
+    return target->pins_upload > target->published;
+}
+
+/* Whether the name is well-formed, and no other backup of the point's volume has it. */
+bool backup_pin_name_is_free(const struct state *state, const struct point *point, const char *name);
 /* Checks that the point can be pinned under this name, which may be "". ERR_INVALID: the name is malformed. Other
  * errors are conflicts. Each has a message for the user. */
 int backup_pin_check(const struct state *state, const struct point *point, const char *name, struct err *err);

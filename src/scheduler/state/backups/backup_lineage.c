@@ -55,3 +55,13 @@ uint64_t role_snapshot_bytes(const struct state *state, const char *role) {
             bytes += p->own_bytes;
     return bytes;
 }
+
+uint64_t volume_replaceable_bytes(const struct state *state, const struct volume *volume) {
+    uint64_t bytes = 0;
+    if (!is_enabled(state) || !state_backup_target(state)) return 0;
+    for (const struct point *p = NULL; (p = point_of_name_after(state, volume->role, volume->name, p));)
+        if (p->kind == POINT_KIND(SNAPSHOT) && p->cause == POINT_CAUSE(SCHEDULE) && uuid_same(p->mark, volume->mark) &&
+            takes_space(state, p) && !point_is_spare(state, p))
+            bytes += p->own_bytes;
+    return bytes;
+}

@@ -20,5 +20,7 @@ bool point_is_spare(const struct state *state, const struct point *point);
 /* Returns the disk space of the snapshots of the role and those below it, without the spares, which yield to any other
  * use. It scans all points. */
 uint64_t role_snapshot_bytes(const struct state *state, const char *role);
+/* Returns the part of that which must not block the volume's next backup: its scheduled snapshots without an upload. */
+uint64_t volume_replaceable_bytes(const struct state *state, const struct volume *volume);
 
 #endif

@@ -43,7 +43,10 @@
     X(1422, recovery_machines, BLOB) /* for each, the agent's number (4 bytes) and its generation (8) */               \
     X(1423, recovery_first_job, U64) /* the number of its first volume job */                                          \
     X(1424, recovery_volume, U64)    /* the volumes up to this number have been handled */                             \
-    X(1425, recovery_notes, TEXT)    /* each ends with a newline */
+    X(1425, recovery_notes, TEXT)    /* each ends with a newline */                                                    \
+    X(1550, recovery_evicts, FLAG)   /* as in RecoveryBegin */                                                         \
+    X(1551, adopts_pins, FLAG)       /* the manifests may have pins and holds that the state lacks (backup_holds.h) */ \
+    X(1552, pins_upload, U64)        /* the ordinal, among the uploads, of the last change to a pin or hold */
 
 struct backup_target {
     BACKUP_TARGET_RECORD(RECORD_FIELD_MEMBER)
@@ -76,13 +79,14 @@ struct backup_target {
     X(22, agent, U32)        /* 0: a leader */                                                                         \
     X(23, machine, TEXT)                                                                                               \
     X(24, term, U64)     /* in which the lease was taken */                                                            \
-    X(25, revoked, FLAG) /* the target has changed, so the result is ignored */                                        \
+    X(25, revoked, FLAG) /* the target has changed, or a user has canceled it, so the result is ignored */             \
     X(26, subject, U64)  /* the number of the volume or image; for WRITE, the uploads so far */                        \
     X(27, point, U64)    /* ID of the snapshot that is being uploaded */                                               \
     X(28, run, U64)      /* the backup run for which the result counts */                                              \
     X(29, run_error, TEXT)                                                                                             \
     X(35, verifies, FLAG)     /* the upload first looks for lost files */                                              \
-    X(36, intact_upload, U64) /* uploads with a lower ordinal precede the last loss of pack files */
+    X(36, intact_upload, U64) /* uploads with a lower ordinal precede the last loss of pack files */                   \
+    X(1550, slowness, TEXT)   /* why the running upload takes very long; may be "" */
 
 struct backup_repository {
     BACKUP_REPOSITORY_RECORD(RECORD_FIELD_MEMBER)

@@ -72,14 +72,18 @@ static bool volume_is_late(const struct state *state, const struct volume *v, co
     return wall_ms > protection_next_ms(state, p, protection_next_ms(state, p, since_ms));
 }
 
+bool volume_is_uploading(const struct state *state, const struct volume *volume) {
+    const struct backup_repository *r = state_backup_repository(state, volume->role);
+    return r && r->lease && !r->revoked && r->work == BACKUP_WORK(UPLOAD_VOLUME) && r->subject == volume->number;
+}
+
 void volume_backup_status(const struct state *state, const struct volume *volume, uint64_t wall_ms,
                           struct volume_backup_status *ret) {
-    const struct backup_repository *r = state_backup_repository(state, volume->role);
     *ret = (struct volume_backup_status){.backup = volume_published_backup(state, volume),
                                          .is_protected = volume_is_backed_up(state, volume)};
     if (!ret->is_protected || state_is_rehearsal(state)) return;
     ret->is_late = volume_is_late(state, volume, ret->backup, wall_ms);
-    ret->is_uploading = r && r->lease && r->work == BACKUP_WORK(UPLOAD_VOLUME) && r->subject == volume->number;
+    ret->is_uploading = volume_is_uploading(state, volume);
     ret->progress = volume_backup_progress(state, volume, ret->error);
     if (*ret->error || !ret->is_late) return;
     const struct volume *missing = volume->staged_backup ? backup_group_missing(state, volume) : NULL;

@@ -23,6 +23,7 @@ void volume_backup_status(const struct state *state, const struct volume *volume
                           struct volume_backup_status *ret);
 /* Two parts of that status: `is_protected`, and the `progress` and `error` of such a volume. */
 bool volume_is_backed_up(const struct state *state, const struct volume *volume);
+bool volume_is_uploading(const struct state *state, const struct volume *volume);
 enum backup_progress volume_backup_progress(const struct state *state, const struct volume *volume,
                                             char ret_error[BACKUP_ERROR_MAX + 1]);
 /* Returns the backup that a manifest of this state names for the volume, or NULL. */

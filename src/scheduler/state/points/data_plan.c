@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "scheduler/state/backups/backup_lineage.h"
 #include "scheduler/state/drain.h"
@@ -96,14 +97,17 @@ static uint64_t snapshot_estimate_mb(const struct state *state, const struct vol
     return v->bytes >> 20;
 }
 
-bool snapshot_space_check(const struct state *state, const struct volume *const *volumes, size_t count,
+bool snapshot_space_check(const struct state *state, const struct volume *const *volumes, size_t count, uint32_t cause,
                           struct data_obstacle *ret) {
     for (const struct role *r = role_nearest(state, volumes[0]->role); r; r = state_role(state, r->above)) {
         int64_t limit = *r->limit ? resources_amounts_get(&r->quota->limit, RESOURCES_DISK) : -1;
         if (limit < 0) continue;
         struct resources consumed = {0};
         role_consumed(r, &consumed);
-        uint64_t snapshots_mb = role_snapshot_bytes(state, r->name) >> 20;
+        uint64_t bytes = role_snapshot_bytes(state, r->name);
+        for (size_t i = 0; cause == POINT_CAUSE(SCHEDULE) && i < count; i++)
+            bytes -= MIN(bytes, volume_replaceable_bytes(state, volumes[i]));
+        uint64_t snapshots_mb = bytes >> 20;
         uint64_t total_mb = snapshots_mb + (uint64_t)resources_amount(&consumed, RESOURCES_DISK) / 1000;
         resources_done(&consumed);
         for (size_t i = 0; i < count; i++)
@@ -155,7 +159,7 @@ bool snapshot_check(const struct state *state, const Conclave__Log__VolumeSnapsh
         volumes[i] = state_volume(state, c->volumes[i]);
         if (!snapshot_volume_check(state, volumes[i], ret)) return false;
     }
-    return c->n_volumes && snapshot_space_check(state, volumes, c->n_volumes, ret);
+    return c->n_volumes && snapshot_space_check(state, volumes, c->n_volumes, c->cause, ret);
 }
 
 /* ---- restores ---- */

@@ -60,7 +60,7 @@ bool snapshot_command_check(const struct state *state, const Conclave__Log__Volu
                             struct data_obstacle *ret);
 bool snapshot_volume_check(const struct state *state, const struct volume *volume, struct data_obstacle *ret);
 /* The role's disk limit applies only to new snapshots, so that existing ones never keep a task from starting. */
-bool snapshot_space_check(const struct state *state, const struct volume *const *volumes, size_t count,
+bool snapshot_space_check(const struct state *state, const struct volume *const *volumes, size_t count, uint32_t cause,
                           struct data_obstacle *ret);
 /* Appends the item if it can be restored. */
 bool data_plan_add(const struct state *state, struct data_plan *plan, struct data_item item, struct data_obstacle *ret);

@@ -78,7 +78,7 @@ def back_up(turn: Turn) -> None:
             trial.eventually(check)
 
 
-@action("backup run, backup pin, backup unpin, volume restore", needs=("db",))
+@action("backup run, backup pin, backup unpin, backup cancel, volume restore", needs=("db",))
 def restore_backup(turn: Turn) -> None:
     with backups(turn) as enabled, rewinding(turn):
         if not enabled or not turn.stack.clean or not run_backup(turn).ok:
@@ -87,6 +87,8 @@ def restore_backup(turn: Turn) -> None:
         points = [one["point"] for one in listed if one["name"] == turn.app.volume("db") and "point" in one]
         if not points:
             raise Violation("success", "a successful backup run leaves a volume without a backup", listed)
+        if "backup cancel" in commands():  # The upload has ended, so this must leave its backup usable.
+            turn.change(f"backup cancel {volume(turn)}")
         is_pinned = "backup pin" in commands() and turn.change(f"backup pin {volume(turn)} {points[0]}").ok
         marker = write_marker(turn)
         turn.stack.disrupt(Guarantee.WEB)
