@@ -2,6 +2,9 @@
  * The homes of host paths, and the ties among the services of a stack: the planner and apply together. */
 #include "../lib/cmocka_all.h"
 
+#include <stdio.h>
+#include <stdlib.h>
+
 #include "planner_rig.h"
 #include "scheduler/state/constraints.h"
 #include "scheduler/agents/volume_orders.h"
