@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs in a guest: commit_times.py FILE LOG. Appends to FILE and syncs it, and logs the seconds that each call takes."""
+"""Runs in a guest: commit_times.py FILE LOG. Appends to FILE and syncs it, and logs the seconds of each call."""
 import os
 import random
 import sys

@@ -66,7 +66,8 @@ def test_commits_stay_fast_during_a_resync_at_100_mbit(tmp_path):
             assert len(during) >= COMMITS and busy_rate >= 1
 
             primary.run(f"kill {writer}; sync -f {path}")
-            until("the limit is lifted", lambda: re.search(r"c-max-rate\s+512000k", secondary.run("drbdsetup show all")))
+            full_rate = re.compile(r"c-max-rate\s+512000k")
+            until("the limit is lifted", lambda: full_rate.search(secondary.run("drbdsetup show all")))
             idle_rate = resync_mb_per_second(primary, 60)
             say(f"the resync of the idle volume: {idle_rate:.1f} MB/s")
             assert idle_rate >= LINK_MB * 2 / 3

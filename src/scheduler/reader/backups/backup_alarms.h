@@ -14,7 +14,7 @@ void backup_warnings(const struct state *state, backup_role_filter *is_wanted, c
 
 struct volume;
 
-/* Returns the bytes that a scheduled snapshot of the volume can take, or UINT64_MAX if they are unknown or not needed. */
+/* Returns the bytes that a scheduled snapshot of the volume can take, or UINT64_MAX if unknown or not needed. */
 typedef uint64_t snapshot_space_fn(void *ctx, const struct volume *volume);
 /* Warns about the volumes whose backup will soon lack the space for its snapshot. */
 void backup_space_warnings(const struct state *state, snapshot_space_fn *space_of, void *ctx, struct alarms *ret);
