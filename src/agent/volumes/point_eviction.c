@@ -128,6 +128,11 @@ static bool is_on_full_disk(const struct volumes *v, const struct stored_point *
     return room.bytes < room.floor || (room.total_inodes && room.inodes < INODES_FULL);
 }
 
+/* An upload or an export is about to read its snapshot here, and the undo of a replicated volume reuses its image. */
+static bool is_movable(const struct stored_point *point, const struct point_facts *facts) {
+    return !facts->awaits_upload && point->metadata->cause != CONCLAVE__POINTS__CAUSE__EXPORT && !point->is_image;
+}
+
 /* Among equal points, the oldest goes first. */
 static struct stored_point *victim_find(const struct volumes *v, const struct point_demand *demand, bool work_disk) {
     const struct points *p = v->points;
@@ -138,6 +143,7 @@ static struct stored_point *victim_find(const struct volumes *v, const struct po
         if (point->on_work_disk != work_disk || !is_evictable(v, point, demand)) continue;
         if (!work_disk && !is_on_full_disk(v, point)) continue;
         const struct point_facts facts = facts_of(v, point, demand);
+        if (demand->moves && !is_movable(point, &facts)) continue;
         const unsigned order = point_eviction_order(&facts);
         if (victim && order > victim_order) continue;
         if (victim && order == victim_order && point->metadata->wall_ms >= victim->metadata->wall_ms) continue;
@@ -179,7 +185,7 @@ bool point_evict(struct volumes *v, struct stored_point *point) {
 
 /* Points of a lower rank go first, and make a move unnecessary for now. */
 struct stored_point *point_eviction_next(const struct volumes *v) {
-    const struct point_demand demand = {.emergency = true};
+    const struct point_demand demand = {.emergency = true, .moves = true};
     struct stored_point *point = victim_find(v, &demand, true);
     if (!point) return NULL;
     const struct point_facts facts = facts_of(v, point, &demand);

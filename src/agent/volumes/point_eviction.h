@@ -13,6 +13,7 @@ struct volumes;
 struct point_demand {
     bool emergency; /* the disk is full, so no point is protected */
     bool of_writes; /* running tasks are filling the disk; an emergency implies it */
+    bool moves;     /* the point is to move to another machine instead */
     enum disk_purpose purpose;
     bool (*is_of_role)(const void *ctx, const char *role); /* NULL: the demand belongs to no role */
     const void *ctx;

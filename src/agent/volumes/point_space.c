@@ -47,7 +47,6 @@ void point_space_describe(struct volumes *v, struct arena *arena, Conclave__Poin
     const struct stored_point *next = available_bytes(v, room) < tight_bytes(room) ? point_eviction_next(v) : NULL;
     for (size_t i = 0; report->leaving && i < p->count && report->n_leaving < LEAVING_MAX; i++) {
         const struct stored_point *point = p->table[i];
-        if ((point == next && !point->is_image) || crowds(point, room))
-            report->leaving[report->n_leaving++] = point->metadata->id;
+        if (point == next || crowds(point, room)) report->leaving[report->n_leaving++] = point->metadata->id;
     }
 }
