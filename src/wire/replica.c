@@ -156,6 +156,10 @@ Conclave__Link__ReplicaOrder *replica_order_write(const struct replica_order *o,
     m->peer_key = bytes_of(o->peer_key);
     m->has_repair = o->repair != 0;
     m->repair = o->repair;
+    m->has_discard_epoch = o->discard_epoch != 0;
+    m->discard_epoch = o->discard_epoch;
+    m->has_trashed_image = o->trashed_image != 0;
+    m->trashed_image = o->trashed_image;
     if (o->advice.peer_state == PEER_UNTOLD) return m;
     m->has_peer_state = true;
     m->peer_state = o->advice.peer_state;
@@ -176,6 +180,8 @@ bool replica_order_read(const Conclave__Link__ReplicaOrder *m, struct replica_or
     ret->advice.leader_saw = stamp_read(m->leader_saw);
     ret->throttled = m->flags & ORDER_THROTTLED;
     ret->repair = m->repair;
+    ret->discard_epoch = m->discard_epoch;
+    ret->trashed_image = m->trashed_image;
     ret->chosen = m->chosen;
     ret->verify = m->verify;
     ret->address = m->address;
@@ -206,6 +212,8 @@ Conclave__Link__ReplicaReport *replica_report_write(const struct replica_report 
     m->usable_size = r->usable_size;
     m->has_converted_bytes = r->converted_bytes != 0;
     m->converted_bytes = r->converted_bytes;
+    m->has_current_wall_ms = r->current_wall_ms != 0;
+    m->current_wall_ms = r->current_wall_ms;
     m->verified = r->verified;
     m->differing = r->differing;
     m->error = lend(r->error);
@@ -233,6 +241,7 @@ bool replica_report_read(const Conclave__Link__ReplicaReport *m, struct replica_
     ret->bytes = m->bytes;
     ret->usable_size = m->usable_size;
     ret->converted_bytes = m->converted_bytes;
+    ret->current_wall_ms = m->current_wall_ms;
     ret->verified = m->verified;
     ret->differing = m->differing;
     ret->repaired = m->repaired;

@@ -117,12 +117,14 @@ struct replica_view { /* conclave.log.ReplicaView */
 
 struct replica_order {
     struct replica_view view;
-    bool removes;    /* the side with this mark is to be deleted; nothing else counts */
-    bool waits;      /* as in the volume's record */
-    uint64_t chosen; /* likewise */
-    uint64_t verify; /* likewise; 0: no comparison is wanted */
-    bool throttled;  /* that comparison is a scheduled one */
-    uint64_t repair; /* likewise; 0: no file system repair is wanted */
+    bool removes;           /* the side with this mark is to be deleted; nothing else counts */
+    bool waits;             /* as in the volume's record */
+    uint64_t chosen;        /* likewise */
+    uint64_t verify;        /* likewise; 0: no comparison is wanted */
+    bool throttled;         /* that comparison is a scheduled one */
+    uint64_t repair;        /* likewise; 0: no file system repair is wanted */
+    uint64_t discard_epoch; /* likewise */
+    uint64_t trashed_image; /* ID of the restore point whose image this side takes over; 0: none */
     /* The rest is not in the log. */
     struct replica_advice advice;
     uint32_t address;                 /* of this side; 0: it must not be connected now */
@@ -144,6 +146,7 @@ struct replica_report {
     uint64_t bytes;           /* in use; 0: not known */
     uint64_t usable_size;     /* of the file system; 0: not known */
     uint64_t converted_bytes; /* it changes while a conversion makes progress; 0: none is running */
+    uint64_t current_wall_ms; /* when its data was last known to be current; 0: it is now, or that is not known */
     uint64_t verified, differing;
     uint64_t repaired;
     bool repair_failed; /* for the reason in `error` */
@@ -166,6 +169,13 @@ static inline bool stamp_less(struct replica_stamp a, struct replica_stamp b) {
 
 static inline void stamp_raise(struct replica_stamp *stamp, struct replica_stamp least) {
     if (stamp_less(*stamp, least)) *stamp = least;
+}
+
+/* Whether a side that last followed this view may have writes that an operator's choice at that epoch discarded. */
+static inline bool replica_view_is_discarded(const struct replica_view *view, const uint8_t side[16],
+                                             uint64_t discard_epoch) {
+    return view->stage >= STAGE_READY && view->epoch < discard_epoch &&
+           (view->current || uuid_same(view->primary, side));
 }
 
 /* Whether two reports differ in more than their heartbeat counters. */

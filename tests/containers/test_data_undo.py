@@ -4,6 +4,7 @@
 import json
 import re
 import tarfile
+import time
 
 import pytest
 from marks import needs_root
@@ -166,8 +167,10 @@ def test_only_a_purge_or_a_disabled_trash_deletes_data(bed):
 def test_an_outdated_directory_is_restored_only_by_its_id(bed):
     load(bed, "draft")
     bed.cli("volume", "abandon", "draft")
+    abandoned_ms = time.time() * 1000
     bed.cli("volume", "rm", "draft")
-    assert [point["cause"] for point in points(bed, "draft")] == ["leftover"]
+    [point] = points(bed, "draft")
+    assert point["cause"] == "leftover" and point["created_wall_ms"] <= abandoned_ms
     assert "--from" in bed.cli("volume", "restore", "draft", status=1).stderr
 
 

@@ -151,7 +151,7 @@ def test_a_rollback_with_data_and_a_removal_are_undone(bed):
 
     write(bed, "last")
     say(bed.text("compose", "-p", "app", "-f", bed.stack_file("app"), "down", "-v", "--yes"))
-    until("only the primary keeps its image", lambda: not secondary.run(f"find {secondary.work_dir}/replicas -type f"))
+    assert ".@points" in secondary.run(f"find {secondary.work_dir}/replicas -name image")
     say(bed.text("stack", "rollback", "app"))
     expect(bed, "last", primary)
     assert sides(bed) == (primary, secondary)

@@ -34,6 +34,7 @@ conclave_test(test_idempotency_keys SOURCES test_idempotency_keys.c LIBS conclav
 conclave_test(test_images SOURCES test_images.c LIBS conclave_state_world)
 conclave_test(test_one_off_jobs SOURCES test_one_off_jobs.c LIBS conclave_state_world)
 conclave_test(test_replicas SOURCES test_replicas.c LIBS conclave_state_world)
+conclave_test(test_replica_trash SOURCES test_replica_trash.c LIBS conclave_state_world conclave_scheduler)
 conclave_test(test_timeline SOURCES test_timeline.c LIBS conclave_state_world)
 conclave_test(test_silence SOURCES test_silence.c LIBS conclave_state_world)
 conclave_test(test_maintenance SOURCES test_maintenance.c LIBS conclave_state_world)

@@ -10,6 +10,7 @@
 #include "scheduler/planner/failback.h"
 #include "scheduler/planner/mount_groups.h"
 #include "scheduler/planner/replica_verdict.h"
+#include "scheduler/state/points/lost_volumes.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/volumes/homes.h"
 
@@ -635,6 +636,42 @@ static void choosing_the_previous_secondary_ends_a_move(void **unused) {
     assert_true(volume("rows")->phase == VOLUME_KEPT && primary_of("rows") == previous && copy()->agent == previous);
 }
 
+static void a_choice_waits_only_for_a_failover_that_can_come(void **unused) {
+    (void)unused;
+    serve(ROWS("64M"));
+    const struct volume *v = volume("rows");
+    dead = primary_of("rows");
+    assert_non_null(strstr(choice_refusal(CHOICE_SECONDARY), "wait for a failover"));
+    assert_int_equal(STEP(v, ALONE), OUTCOME_OK);
+    dead_sides.unheard_ms = REPLICA_UNHEARD_MS - 1;
+    assert_non_null(strstr(choice_refusal(CHOICE_SECONDARY), "may still be running"));
+    dead_sides.unheard_ms = REPLICA_UNHEARD_MS;
+    assert_null(choice_refusal(CHOICE_SECONDARY));
+    for (uint64_t epoch = v->epoch - 1, last = v->epoch; epoch <= last; epoch++)
+        assert_int_equal(RIG_DO(&rig, volume_choose, .volume = v->number, .has_secondary = true, .secondary = true,
+                                .has_failed_epoch = true, .failed_epoch = epoch),
+                         epoch == last ? OUTCOME_OK : OUTCOME_REFUSED);
+    assert_int_equal(v->discard_epoch, v->epoch);
+}
+
+static void a_half_synced_secondary_is_not_live_data(void **unused) {
+    (void)unused;
+    struct data_obstacle obstacle = {0};
+    stalls = true;
+    serve(ROWS("64M"));
+    assert_int_equal(volume("rows")->unusable, 0);
+    kill_machine(primary_of("rows"));
+    APPLY(agent_gone, .agent_id = agent(dead)->id);
+    assert_true(volume_side_is_unusable(volume("rows"), CHOICE_SECONDARY));
+    assert_null(lost_volume_backup(rig.w.state, NULL, volume("rows"), &obstacle));
+    assert_string_equal(obstacle.code, "no-backup");
+    stalls = false;
+    run(1000);
+    obstacle = (struct data_obstacle){0};
+    assert_null(lost_volume_backup(rig.w.state, NULL, volume("rows"), &obstacle));
+    assert_string_equal(obstacle.code, "live-data");
+}
+
 static bool is_verifying(const char *name) {
     return volume(name)->verify != volume(name)->verified;
 }
@@ -715,6 +752,8 @@ int main(void) {
         RIGGED(with_encryption_both_sides_get_a_block_and_a_view),
         RIGGED(the_previous_secondary_is_kept_until_the_new_one_is_current),
         RIGGED(choosing_the_previous_secondary_ends_a_move),
+        RIGGED(a_choice_waits_only_for_a_failover_that_can_come),
+        RIGGED(a_half_synced_secondary_is_not_live_data),
         RIGGED(scheduled_verifies_run_one_at_a_time),
         RIGGED(a_repairing_verify_resyncs_the_secondary),
         RIGGED(a_volume_in_use_is_not_repaired),

@@ -131,6 +131,8 @@ static void volume_fields_set(struct volume *volume) {
     volume->verify = volume->verified = volume->differing = volume->chosen = volume->restored = 1;
     volume->verified_ms = volume->previous_wall_ms = volume->repair = volume->repaired = volume->verify_mode = 1;
     volume->incomplete = volume->follows_drain = true;
+    volume->retired_wall_ms = volume->discard_epoch = volume->primary_image = volume->secondary_image = 1;
+    volume->unusable = 1;
     volume->previous[0] = volume->rolled_back[0] = 1;
     text_set(&volume->repair_error, "e2fsck failed");
     text_set(&volume->trouble, "The disk is full");

@@ -421,7 +421,7 @@ static void restored_masters_do_not_repeat_an_installation(void **unused) {
     job_run_to(job, VOLUME_JOB_FAILED);
 }
 
-static void a_secondary_is_deleted_only_after_the_primary_is_in_the_trash(void **unused) {
+static void a_secondary_follows_the_primary_into_the_trash(void **unused) {
     (void)unused;
     struct replica_view view;
     deploy_replicated();
@@ -434,7 +434,7 @@ static void a_secondary_is_deleted_only_after_the_primary_is_in_the_trash(void *
     assert_int_equal(replica_disposal(&scene, secondary, &view), REPLICA_TO_TRASH);
     obey(primary);
     assert_null(data());
-    assert_int_equal(replica_disposal(&scene, secondary, &view), REPLICA_TO_DELETE);
+    assert_int_equal(replica_disposal(&scene, secondary, &view), REPLICA_TO_TRASH);
 }
 
 static void the_secondary_of_a_lost_primary_goes_to_the_trash(void **unused) {
@@ -752,7 +752,7 @@ int main(void) {
         TEST(the_new_primary_repeats_the_installation),
         TEST(a_partly_restored_volume_is_held_until_another_restore_succeeds),
         TEST(restored_masters_do_not_repeat_an_installation),
-        TEST(a_secondary_is_deleted_only_after_the_primary_is_in_the_trash),
+        TEST(a_secondary_follows_the_primary_into_the_trash),
         TEST(the_secondary_of_a_lost_primary_goes_to_the_trash),
         TEST(only_a_wanted_version_cancels_the_conversion_that_a_migration_awaits),
         TEST(a_purge_reaches_the_snapshots_and_an_offline_secondary),

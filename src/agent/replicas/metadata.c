@@ -18,7 +18,8 @@ enum {
     FLAG_SALVAGEABLE = 128,
     FLAG_STOPPED_CLEANLY = 256,
     FLAG_PEER_ROTATES_KEY = 512,
-    FLAG_CHECKSUMS = 1024
+    FLAG_CHECKSUMS = 1024,
+    FLAG_DISCARDED = 2048
 };
 
 static uint32_t flags_of(const struct replica_metadata *m) {
@@ -34,6 +35,7 @@ static uint32_t flags_of(const struct replica_metadata *m) {
     if (m->stopped_cleanly) flags |= FLAG_STOPPED_CLEANLY;
     if (m->peer_rotates_key) flags |= FLAG_PEER_ROTATES_KEY;
     if (m->checksums) flags |= FLAG_CHECKSUMS;
+    if (m->discarded) flags |= FLAG_DISCARDED;
     return flags;
 }
 
@@ -49,6 +51,7 @@ static void flags_read(uint32_t flags, struct replica_metadata *ret) {
     ret->stopped_cleanly = flags & FLAG_STOPPED_CLEANLY;
     ret->peer_rotates_key = flags & FLAG_PEER_ROTATES_KEY;
     ret->checksums = flags & FLAG_CHECKSUMS;
+    ret->discarded = flags & FLAG_DISCARDED;
 }
 
 void metadata_encode(const struct replica_metadata *metadata, const char *boot_id, uint8_t ret[METADATA_SLOT_BYTES]) {

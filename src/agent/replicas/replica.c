@@ -91,6 +91,16 @@ static bool heartbeat_load(const struct replica *s, struct heartbeat_record *ret
     return loaded;
 }
 
+/* Returns the time of a file of the side, or 0. `field` is STATX_MTIME or STATX_BTIME. */
+static uint64_t file_wall_ms(const struct replica *s, const char *name, unsigned field) {
+    char path[sizeof s->place.directory + 16];
+    struct statx st;
+    (void)snprintf(path, sizeof path, "%s/%s", s->place.directory, name);
+    if (statx(s->owner->options.store->work_fd, path, 0, field, &st) != 0 || !(st.stx_mask & field)) return 0;
+    const struct statx_timestamp time = field == STATX_BTIME ? st.stx_btime : st.stx_mtime;
+    return time.tv_sec > 0 ? (uint64_t)time.tv_sec * 1000 + time.tv_nsec / 1000000 : 0;
+}
+
 static void failure_log(struct replica *s, const char *text) {
     if (strcmp(text, s->logged) != 0)
         log_event(LOG_WARN, "replica_failed", "directory=%s %s", s->place.directory, text);
@@ -126,6 +136,8 @@ bool replica_start(struct replica *s) {
     side_init(&s->side, &start, clock_mono_ms());
     s->side.stored.number = 0; /* So it is written again: a worker may have been killed before it had synced. */
     s->damaged = rc == ERR_CORRUPT;
+    s->current_wall_ms = file_wall_ms(s, REPLICA_CURRENT, STATX_MTIME);
+    if (!s->current_wall_ms) s->current_wall_ms = file_wall_ms(s, REPLICA_IMAGE, STATX_MTIME); /* of an older agent */
     s->started = true;
     return true;
 }
@@ -256,6 +268,7 @@ static void action_end(struct lane *lane, bool succeeded, const char *line) {
     if (!succeeded && action == ACT_ATTACH) s->number_tested = false;
     if (action == ACT_ATTACH || action == ACT_DISABLE_FLUSHES)
         s->needs_flushes = strcmp(line, WORKER_FLUSHES_REQUIRED) == 0;
+    if (succeeded && action == ACT_WIPE) s->current_wall_ms = 0;
     s->removed |= succeeded && action == ACT_REMOVE;
     s->owner->changed |= action != ACT_HEARTBEAT;
 }
@@ -264,6 +277,24 @@ static void on_ended(void *ctx, bool succeeded, const char *line) {
     struct lane *lane = ctx;
     action_end(lane, succeeded, line);
     replicas_run(lane->replica->owner);
+}
+
+/* The users of a plain directory stopped when its conversion created the side. A half-synced image is worthless. */
+static void remains_describe(const struct replica *s, enum side_action action, struct point_file *ret) {
+    const struct replicas_options *o = &s->owner->options;
+    const struct replica_metadata *m = &s->side.wanted;
+    struct replica_remains remains = {.view = &m->order.view, .stays = action == ACT_WIPE};
+    if (action == ACT_OPEN || action == ACT_EMPTY) {
+        remains.current_wall_ms = file_wall_ms(s, ".", STATX_BTIME);
+    } else if (action == ACT_REMOVE || (action == ACT_WIPE && m->discarded)) {
+        if (s->facts.disk == DISK_INCONSISTENT && !m->salvageable && side_discards(&m->order, s->side.self)) return;
+        remains.is_image = true;
+        remains.is_discarded = m->discarded;
+        remains.current_wall_ms = s->current_wall_ms;
+    } else {
+        return;
+    }
+    o->trash_describe(o->ctx, &remains, ret);
 }
 
 static void action_begin(struct lane *lane, enum side_action action) {
@@ -277,8 +308,10 @@ static void action_begin(struct lane *lane, enum side_action action) {
     memcpy(job.key, s->place.key, sizeof job.key);
     (void)snprintf(job.work, sizeof job.work, "%s", o->store->work);
     task_id_encode(s->report.view.role, job.role_directory);
-    if (action == ACT_OPEN || action == ACT_EMPTY || action == ACT_REMOVE)
-        o->trash_describe(o->ctx, &s->side.wanted.order.view, action == ACT_REMOVE, &job.trash);
+    remains_describe(s, action, &job.trash);
+    job.has_current_data = side_has_current_data(&s->side);
+    if (action == ACT_ATTACH && side_discards(&job.metadata.order, s->side.self))
+        job.keeps_points = o->has_discarded(o->ctx, &job.metadata.order.view);
     bool routine = action == ACT_SAVE || action == ACT_HEARTBEAT || action == ACT_MEASURE;
     log_event(routine ? LOG_DEBUG : LOG_INFO, "replica_action", "directory=%s action=%s epoch=%" PRIu64,
               s->place.directory, side_action_name(action), s->report.view.epoch);
@@ -308,6 +341,10 @@ static bool device_step(struct replica *s) {
     s->facts = facts;
     side_observe(&s->side, &facts, clock_mono_ms());
     side_report(&s->side, &report);
+    if (side_has_current_data(&s->side))
+        s->current_wall_ms = clock_wall_ms();
+    else
+        report.current_wall_ms = s->current_wall_ms;
     report_set(s, &report);
     if (s->side.violation) failure_log(s, report.error);
     enum side_action action = side_next(&s->side);

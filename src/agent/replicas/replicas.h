@@ -28,14 +28,24 @@ struct plain_facts { /* as in struct side_facts */
     bool in_use, plain_kept;
 };
 
+struct replica_remains { /* data that an action is about to remove */
+    const struct replica_view *view;
+    bool is_image;            /* otherwise it is the plain directory of a conversion */
+    bool is_discarded;        /* as in struct replica_metadata */
+    bool stays;               /* the side continues with a new image */
+    uint64_t current_wall_ms; /* when the data was last known to be current; 0: unknown */
+};
+
 struct replicas_options { /* all pointers are borrowed */
     struct uv_loop_s *loop;
     const struct store *store;
     uint32_t advertised; /* the agent's IPv4 address; 0: it has none */
     bool shares_kernel;  /* with all other agents */
     struct plain_facts (*plain_look)(void *ctx, const struct replica_view *view);
-    /* Describes the trash entry for the `image`, or else the plain directory. Leaves `ret` empty if it is not kept. */
-    void (*trash_describe)(void *ctx, const struct replica_view *view, bool image, struct point_file *ret);
+    /* Describes the restore point for the data. Leaves `ret` empty if it is not kept. */
+    void (*trash_describe)(void *ctx, const struct replica_remains *remains, struct point_file *ret);
+    /* Whether a restore point on this machine has writes to the volume that a choice has discarded. */
+    bool (*has_discarded)(void *ctx, const struct replica_view *view);
     void (*on_changed)(void *ctx); /* a report, a standing or the capabilities */
     void *ctx;
 };

@@ -31,6 +31,7 @@ struct replica {
     struct replica_report report; /* as last made; before `started` it has only the view */
     struct lane device, files, heartbeat;
     uint64_t created_ms;
+    uint64_t current_wall_ms; /* when its data was last known to be current; 0: unknown */
     bool started;       /* no earlier agent's action runs on the device, and `side` has the metadata that it has left */
     bool damaged;       /* that metadata could not be read */
     bool number_tested; /* nobody else had the wanted number */

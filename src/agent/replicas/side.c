@@ -71,6 +71,10 @@ void side_order(struct side *s, const struct replica_order *order, const uint8_t
         own->peer_port = before.peer_port;
         memcpy(own->peer_key, before.peer_key, sizeof own->peer_key);
     }
+    s->wanted.discarded |= replica_view_is_discarded(&before.view, s->self, order->discard_epoch);
+    s->wanted.discarded &= side_discards(order, s->self);
+    /* New DRBD metadata calls the disk inconsistent, but a trashed image was current when its volume was removed. */
+    s->wanted.salvageable |= side_awaits_trashed_image(&s->wanted, s->self);
     s->wanted.filled |= order->view.stage != STAGE_FILLING;
     s->wanted.emptied &= order->view.stage == STAGE_EMPTYING;
     trust_take_order(s, new_epoch, random);
@@ -110,6 +114,7 @@ static void trust_observe(struct side *s) {
     bool same_state = is_primary(s) && m->trust == TRUST_REBOOTED;
     if (m->trust == TRUST_COMPLETE || (f->link == LINK_CONNECTED && !same_state)) m->salvageable = false;
     if (side_must_invalidate(s) && f->disk >= DISK_OUTDATED) m->salvageable = true;
+    if (f->disk == DISK_INCONSISTENT && !m->salvageable) m->discarded = false;
 }
 
 static void sole_source_observe(struct side *s) {
@@ -349,7 +354,7 @@ static void action_succeeded(struct side *s, enum side_action action) {
     if (action == ACT_CONNECT) s->connecting = true;
     if (action == ACT_WIPE) {
         s->refusals = 0;
-        s->wanted.salvageable = false;
+        s->wanted.salvageable = s->wanted.discarded = false;
     }
     if (action == ACT_FILL) s->wanted.filled = true;
     if (action == ACT_EMPTY) s->wanted.emptied = view_of(s)->stage == STAGE_EMPTYING;

@@ -55,7 +55,8 @@ struct replica_metadata {
     bool sole_source; /* a complete primary has been standalone since, so the peer has no write that it lacks */
     bool ahead;       /* as in struct replica_evidence */
     bool salvageable; /* the image was invalidated, but is still consistent */
-    uint64_t chosen;  /* the last choice that it has consumed */
+    bool discarded;  /* an operator chose the other side, so the image must become a restore point before it connects */
+    uint64_t chosen; /* the last choice that it has consumed */
 
     /* side_proof.c explains these. */
     uint64_t linked_session, proven_session, clean_key;
@@ -83,7 +84,7 @@ enum side_action {
     ACT_VERIFY,        /* starts an online verify */
     ACT_INVALIDATE,    /* makes the disk Inconsistent, and marks every block as out of sync */
     ACT_DOWN,          /* takes minor and loop devices away */
-    ACT_WIPE,          /* the same, and deletes the image */
+    ACT_WIPE,          /* the same, and deletes the image, or makes a restore point of a discarded one */
     ACT_REMOVE,        /* the same, and the metadata last. The side then ends */
     /* The heartbeat lane. */
     ACT_HEARTBEAT, /* writes `heartbeat.writing` to the disk */
@@ -176,6 +177,8 @@ enum side_action side_next_heartbeat(struct side *s, bool busy, uint64_t now_ms)
 /* `error` is NULL after a success. */
 void side_done(struct side *s, enum side_action action, const char *error, uint64_t now_ms);
 
+/* Whether the disk has every acknowledged write at this moment. */
+bool side_has_current_data(const struct side *s);
 /* Whether further tasks may mount the file system, provided that the side is open. */
 bool side_admits_users(const struct side *s);
 
@@ -183,6 +186,8 @@ bool side_admits_users(const struct side *s);
 
 bool side_is_primary(const struct replica_metadata *metadata, const uint8_t self[16]);
 bool side_is_unfilled(const struct replica_metadata *metadata);
+/* Whether a restore has given the primary a trashed image, which it has not begun to use. */
+bool side_awaits_trashed_image(const struct replica_metadata *metadata, const uint8_t self[16]);
 bool side_may_be_blank(const struct replica_metadata *metadata, const uint8_t self[16]);
 bool side_discards(const struct replica_order *order, const uint8_t self[16]);
 bool side_forces(const struct replica_metadata *metadata, enum replica_disk disk);

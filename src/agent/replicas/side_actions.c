@@ -41,6 +41,7 @@ static bool link_blocks_attach(const struct side *s) {
 static bool must_disconnect(const struct side *s) {
     const struct side_facts *f = &s->facts;
     if (f->link == LINK_STANDALONE || !s->ordered) return false;
+    if (s->wanted.discarded) return true;
     if (s->violation || !side_link_fits(s) || side_is_chosen(s) || (is_leaving(s) && is_primary(s))) return true;
     if (f->link == LINK_CONNECTING)
         return !side_wants_link(s) || !side_link_is_as_ordered(s) || s->wanted.checksums != side_wants_checksums(s);
@@ -100,6 +101,8 @@ static enum side_action device_action_needed(const struct side *s) {
     if (own && is_due(s, own)) return own;
     if (must_resize(s) && is_due(s, ACT_RESIZE)) return ACT_RESIZE;
     if (f->link != LINK_STANDALONE) return ACT_NOTHING;
+    /* Until the chosen side serves, the operator may still have to choose this one. */
+    if (s->wanted.discarded) return s->advice.peer_serves ? ACT_WIPE : ACT_NOTHING;
     if (side_must_invalidate(s)) return ACT_INVALIDATE;
     /* A handshake waits for all pending requests, and blocks new ones meanwhile. */
     if (!side_wants_link(s) || stuck_io_detected(&s->stuck_io)) return ACT_NOTHING;

@@ -12,6 +12,10 @@ bool side_is_unfilled(const struct replica_metadata *metadata) {
     return metadata->order.view.stage == STAGE_FILLING && !metadata->filled;
 }
 
+bool side_awaits_trashed_image(const struct replica_metadata *metadata, const uint8_t self[16]) {
+    return side_is_primary(metadata, self) && metadata->order.trashed_image && !metadata->chosen;
+}
+
 bool side_may_be_blank(const struct replica_metadata *metadata, const uint8_t self[16]) {
     return !side_is_primary(metadata, self) || side_is_unfilled(metadata);
 }
@@ -69,10 +73,12 @@ const char *side_violation(enum side_action action, const struct replica_metadat
     case ACT_RESUME:
         return write_violation(m, self, f, true);
     case ACT_CONNECT:
+        if (m->discarded) return "discarded writes would be overwritten before they are saved";
         if (m->trust == TRUST_ROLLED_BACK && f->disk > DISK_INCONSISTENT)
             return "a restored disk could become the sync source";
         return side_discards(&m->linked, self) ? discard_violation(m, self, f) : NULL;
     case ACT_INVALIDATE:
+        if (m->discarded) return "discarded writes would be invalidated before they are saved";
         return invalidate_violation(m, self, f);
     case ACT_WIPE:
         return discard_violation(m, self, f);

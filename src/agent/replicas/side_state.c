@@ -56,6 +56,12 @@ bool side_is_usable(const struct side *s) {
     return s->facts.disk >= DISK_OUTDATED || (s->facts.disk == DISK_INCONSISTENT && s->wanted.salvageable);
 }
 
+bool side_has_current_data(const struct side *s) {
+    if (!side_is_complete(s) || s->wanted.order.removes || s->wanted.order.waits) return false;
+    if (is_primary(s)) return s->facts.primary && !s->facts.suspended;
+    return view_of(s)->current && side_is_in_sync(s);
+}
+
 bool side_is_chosen(const struct side *s) {
     return is_primary(s) && s->wanted.order.chosen > s->wanted.chosen && side_is_usable(s);
 }
@@ -163,7 +169,7 @@ static bool complete_primary_may_link(const struct side *s) {
 bool side_wants_link(const struct side *s) {
     const struct replica_order *order = &s->wanted.order;
     if (!uuid_is_set(order->view.secondary) || !order->address || !order->peer_port) return false;
-    if (is_leaving(s) || side_needs_last_peer(s) || side_must_invalidate(s)) return false;
+    if (is_leaving(s) || s->wanted.discarded || side_needs_last_peer(s) || side_must_invalidate(s)) return false;
     if (side_grows_alone(s) || secondary_is_too_small(s)) return false;
     if (side_is_complete(s)) return !is_primary(s) || complete_primary_may_link(s);
     if (s->wanted.trust == TRUST_ROLLED_BACK) return is_sync_target(s) && (!is_primary(s) || order->view.current);

@@ -29,6 +29,8 @@ struct worker_job {
     char work[PATH_MAX];
     char key[REPLICA_KEY_BYTES];
     char role_directory[256];
+    bool has_current_data;   /* for ACT_HEARTBEAT */
+    bool keeps_points;       /* no restore point but a spare may be deleted to make space for the image */
     struct point_file trash; /* for the data that the action removes; empty: it is deleted */
 };
 

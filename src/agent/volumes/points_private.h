@@ -65,7 +65,9 @@ bool points_report(struct volumes *v);
 /* Removes a local volume for an order with this mark. */
 int trash_volume(struct volume *volume, const uint8_t mark[16], struct err *err);
 /* As replicas_options.trash_describe. */
-void trash_describe_replica(void *ctx, const struct replica_view *view, bool image, struct point_file *ret);
+void trash_describe_replica(void *ctx, const struct replica_remains *remains, struct point_file *ret);
+/* As replicas_options.has_discarded. */
+bool trash_has_discarded(void *ctx, const struct replica_view *view);
 
 /* ---- point_sizes.c and point_eviction.c ---- */
 

@@ -84,6 +84,11 @@ static bool must_rename(const struct restore *r, const struct stored_point *poin
     return room.bytes < (v->points->reflinks ? 0 : needed) + room.reserve + room.floor;
 }
 
+/* The masters then create a replicated volume, whose primary takes the image over. */
+static bool reuses_image(const struct restore *r, const struct stored_point *point) {
+    return r->order->reuse_image && point && point->is_image;
+}
+
 static int source_obtain(struct restore *r, struct err *err) {
     const struct volumes *v = r->volume->owner;
     const struct stored_point *point = points_find(v, r->order->point);
@@ -94,7 +99,7 @@ static int source_obtain(struct restore *r, struct err *err) {
                        "restore point " POINT_NAME_FORMAT " is not available on %s; see `conclave volume history`",
                        r->order->point, v->options.hostname);
     if (!point->metadata->has_bytes && (!point->measured || point == v->points->measuring)) return 0;
-    bool in_place = is_replicated(r) || must_rename(r, point);
+    bool in_place = is_replicated(r) || reuses_image(r, point) || must_rename(r, point);
     return restore_copier_start(r, in_place ? RESTORE_VERIFY : RESTORE_STAGE, err);
 }
 
@@ -122,6 +127,7 @@ static bool has_other_readers(const struct restore *r, const struct stored_point
 static int directory_install(struct restore *r, struct err *err) {
     struct volume *volume = r->volume;
     const struct stored_point *consumed = is_staged(r) ? NULL : points_find(volume->owner, r->order->point);
+    CHECK(!consumed || !consumed->is_image);
     CHECK(!volume->users && (!consumed || consumed->metadata->kind != CONCLAVE__POINTS__KIND__SNAPSHOT));
     if (consumed && has_other_readers(r, consumed))
         return err_set(err, ERR_LOCKED, "the restore point is being read; wait until that has finished");
@@ -168,8 +174,17 @@ static int directory_step(struct restore *r, bool has_source, struct err *err) {
     return rc;
 }
 
+/* The side takes the image by itself. Its start is no reason for a message, unless it reports an error. */
+static int image_step(struct restore *r, struct err *err) {
+    struct replica_standing side = {.error = ""};
+    int rc = replica_check(r, err);
+    if (rc == 0) restore_step_done(r);
+    return volume_side(r->volume, &side) && *side.error ? rc : 0;
+}
+
 static int replica_step(struct restore *r, bool has_source, struct err *err) {
     bool installs = r->order->step == RESTORE_STEP(INSTALL), standby = r->order->standby;
+    if (r->order->reuse_image) return image_step(r, err);
     int rc = standby ? 0 : replica_check(r, err);
     if (rc) return rc;
     /* The previous primary may have finished, and may have taken the only source with it. */
@@ -190,7 +205,10 @@ static void restore_advance(struct restore *r) {
     struct err err = {0};
     uint64_t now_ms = clock_mono_ms();
     if (r->progress.state != RUNNING || now_ms < r->retry_ms) return;
-    bool has_source = is_staged(r) || (r->verified && points_find(r->volume->owner, r->order->point));
+    const struct stored_point *point = points_find(r->volume->owner, r->order->point);
+    if (point && point->is_image && !is_replicated(r) && !r->order->reuse_image) r->verified = false; /* it is staged */
+    bool has_source = is_staged(r) || (r->verified && point);
+    r->progress.has_reuses_image = r->progress.reuses_image = reuses_image(r, point);
     int rc = is_replicated(r) ? replica_step(r, has_source, &err) : directory_step(r, has_source, &err);
     if (rc == 0) {
         if (r->waiting_ms) r->progress.error = NULL;

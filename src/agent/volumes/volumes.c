@@ -71,6 +71,7 @@ static struct replicas *replicated_open(struct volumes *v) {
                                                     .shares_kernel = o->shares_kernel,
                                                     .plain_look = plain_look,
                                                     .trash_describe = trash_describe_replica,
+                                                    .has_discarded = trash_has_discarded,
                                                     .on_changed = on_changed,
                                                     .ctx = v});
 }

@@ -149,6 +149,7 @@ static int drain_judge(struct drain *d, const Conclave__Admin__Agent *a) {
         waits = crc32c(waits, a->waits[i], strlen(a->waits[i]));
     bool news = d->told != a->running || d->told_waits != waits || (a->running == 0 && d->told_volumes && !volumes);
     if (d->o->output == OUTPUT_TABLE && news) drain_tell(a, volumes > 0);
+    if (a->move_volumes && d->told == UINT32_MAX) volumes_report_secondary_moves(d->o, a->id);
     d->told_waits = waits;
     d->told = a->running;
     d->told_volumes = volumes > 0;

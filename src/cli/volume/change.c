@@ -3,7 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/service/volume_find.h"
+#include "cli/service/points/client.h"
+#include "cli/service/stack_client.h"
 #include "cli/term/print.h"
 
 struct change {
@@ -11,14 +12,13 @@ struct change {
     struct volume_query query;
     struct volume_body body;
     VolumeRow *volume;
+    Conclave__Catalog__VolumeChanged *changed;
 };
 
-static int change_send(struct service_client *c, const VolumeRow *volume, enum api_id action,
-                       const struct volume_body *body) {
-    Conclave__Catalog__VolumeChanged *changed = NULL;
+static int change_send(struct change *ch, enum api_id action) {
     bool unsure = false;
-    int rc = volume_send(c, volume, action, body, &changed, &unsure);
-    if (rc == 0 && c->o.output != OUTPUT_TABLE) print_row(&changed->base);
+    int rc = volume_send(&ch->client, ch->volume, action, &ch->body, &ch->changed, &unsure);
+    if (rc == 0 && ch->client.o.output != OUTPUT_TABLE) print_row(&ch->changed->base);
     return rc;
 }
 
@@ -43,7 +43,37 @@ static int side_find(struct change *ch) {
                    v->replication->secondary ? v->replication->secondary : v->replication->previous);
 }
 
-static void chosen_tell(const struct change *ch) {
+/* A snapshot or backup that the primary made while it was alone has some of the lost writes. */
+static void newer_point_report(struct service_client *c, const VolumeRow *v, uint64_t since_wall_ms) {
+    PointList *list = NULL;
+    char time[32];
+    if (points_get(c, &(struct volume_query){.name = v->name, .role = v->role}, &c->arena, &list)) return;
+    for (size_t i = 0; i < list->n_points && list->points[i]->created_wall_ms > since_wall_ms; i++) {
+        const PointRow *point = list->points[i];
+        bool is_snapshot = !strcmp(point->kind, "snapshot") && strcmp(point->machine, v->machine) != 0;
+        if (strcmp(point->state, "available") != 0 || !(is_snapshot || point_row_is_backup(point))) continue;
+        stack_report("note: the %s from %.19sZ is newer; to use it, run: conclave volume restore %s%s --from %s",
+                     point->kind, wall_text(point->created_wall_ms, time), v->name, role_argument(c, v->role),
+                     point->id);
+        return;
+    }
+}
+
+static void loss_report(struct change *ch, const char *winner, const char *loser) {
+    const VolumeRow *v = ch->volume;
+    const uint64_t since_wall_ms = ch->changed->lost_since_wall_ms;
+    char time[32], age[32];
+    (void)fflush(stdout);
+    if (ch->changed->has_lost_since_wall_ms)
+        stack_report("warning: the writes to %s since %.19sZ (%s ago) are lost, because the replica on %s lacks them",
+                     v->name, wall_text(since_wall_ms, time), age_text(since_wall_ms, age), winner);
+    if (ch->changed->keeps_discarded)
+        stack_report("note: if %s returns, its data becomes a restore point; see conclave volume history %s%s", loser,
+                     v->name, role_argument(&ch->client, v->role));
+    if (ch->changed->has_lost_since_wall_ms) newer_point_report(&ch->client, v, since_wall_ms);
+}
+
+static void chosen_tell(struct change *ch) {
     const VolumeRow *v = ch->volume;
     const char *winner = NULL, *loser = v->machine, *side = v->replication ? ch->body.side : NULL;
     if (side && !strcmp(side, "secondary")) {
@@ -62,6 +92,7 @@ static void chosen_tell(const struct change *ch) {
             &ch->client,
             "%s on %s: chosen; single copies and jobs run there, and unused directories of that name are set aside",
             v->name, v->machine);
+    if (winner && loser) loss_report(ch, winner, loser);
 }
 
 CLI_COMMAND(
@@ -71,7 +102,7 @@ CLI_COMMAND(
         "Use this command when a volume exists on several machines, or when you have replaced its "
         "directory.\nSingle-copy services and jobs use the selected directory, and are restarted if they are running "
         "elsewhere.\nFor a local volume, nothing is deleted, and you can select a different directory later.\nFor a "
-        "replicated volume, the replica on AGENT becomes the primary and overwrites the other replica.");
+        "replicated volume, the replica on AGENT becomes the primary, and writes that it lacks are lost.");
 int volume_choose_main(int argc, char **argv) {
     static struct change ch = {.query.any_side = true};
     struct service_client *c = &ch.client;
@@ -86,7 +117,7 @@ int volume_choose_main(int argc, char **argv) {
     if (rest + 1 < argc) ch.query.machine = argv[rest + 1];
     int rc = volume_find(c, &ch.query, &ch.volume);
     if (rc == 0 && ch.volume->replication) rc = side_find(&ch);
-    if (rc == 0) rc = change_send(c, ch.volume, API_choose_volume, &ch.body);
+    if (rc == 0) rc = change_send(&ch, API_choose_volume);
     if (rc == 0) chosen_tell(&ch);
     return service_client_end(c, rc);
 }
@@ -102,7 +133,7 @@ int volume_abandon_main(int argc, char **argv) {
     if (service_client_begin(c, table, argc, argv, &rest, &code)) return code;
     ch.query.name = argv[rest];
     int rc = volume_find(c, &ch.query, &ch.volume);
-    if (rc == 0) rc = change_send(c, ch.volume, API_abandon_volume, &ch.body);
+    if (rc == 0) rc = change_send(&ch, API_abandon_volume);
     if (rc == 0 && *ch.volume->name == '/')
         service_say(c, "%s on %s: abandoned; its copies may start on any machine, and its files stay where they are",
                     ch.volume->name, ch.volume->machine);

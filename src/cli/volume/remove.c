@@ -14,9 +14,10 @@
 #include "cli/term/interrupt.h"
 #include "cli/volume/unknown.h"
 
-#define POLL_MS    100
-#define STATUS_MS  2000
-#define REMOVAL_MS 30000 /* then the command leaves the removal to the agent */
+#define POLL_MS      100
+#define STATUS_MS    2000
+#define SECONDARY_MS 10000
+#define REMOVAL_MS   30000 /* then the command leaves the removal to the agent */
 
 typedef Conclave__Catalog__VolumeChanged VolumeChanged;
 
@@ -104,6 +105,27 @@ static const char *trash_newest(struct service_client *c, const VolumeRow *v) {
     return "";
 }
 
+static bool is_on_secondary(const PointRow *point, const VolumeRow *v) {
+    for (size_t i = 0; i < point->n_mirrors; i++)
+        if (!strcmp(point->mirrors[i]->machine, v->replication->secondary)) return true;
+    return !strcmp(point->machine, v->replication->secondary);
+}
+
+/* The secondary follows the primary into the trash. An undo or a purge right after this command needs both there. */
+static void secondary_await(struct service_client *c, const VolumeRow *v, const char *earlier) {
+    bool is_pending = earlier && v->replication && v->replication->secondary;
+    for (uint64_t end_ms = clock_mono_ms() + SECONDARY_MS; is_pending && clock_mono_ms() < end_ms;) {
+        PointList *list = NULL;
+        struct arena arena;
+        arena_init(&arena, CLIENT_ANSWER_MAX);
+        is_pending = points_get(c, &(struct volume_query){.name = v->name, .role = v->role}, &arena, &list) == 0;
+        for (size_t i = 0; is_pending && i < list->n_points && strcmp(list->points[i]->id, earlier) != 0; i++)
+            is_pending = strcmp(list->points[i]->kind, "trash") != 0 || !is_on_secondary(list->points[i], v);
+        arena_done(&arena);
+        if (is_pending) interrupt_sleep_ms(POLL_MS);
+    }
+}
+
 /* Returns whether the data is in the trash, or may be on its way. `earlier` is trash_newest from before the removal. */
 static bool trash_report(struct service_client *c, const VolumeRow *v, uint64_t keep_ms, const char *earlier,
                          bool is_removed) {
@@ -138,6 +160,7 @@ int volume_removal_report(struct service_client *c, const struct volume_removal 
     int rc = removal_follow(c, v, changed);
     if (rc < 0) return rc;
     if (!changed || *v->name == '/' || (rc == 0 && !v->reachable)) return 0;
+    if (rc == 0 && changed->trashes_secondary) secondary_await(c, v, removal->earlier);
     if (!changed->trash_ms)
         stack_report("note: %s does not go to the trash, because %s", v->name,
                      changed->no_trash ? changed->no_trash : "the masters run an older release");

@@ -11,6 +11,7 @@
 #include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/points/mirrors.h"
 #include "scheduler/state/points/point_origin.h"
+#include "scheduler/state/points/trashed_replicas.h"
 #include "scheduler/state/timeline.h"
 #include "services/spec/backup_test.h"
 
@@ -80,10 +81,8 @@ static Conclave__Points__Origin *origin_make(const struct ordering *o, const str
 
 /* ---- removals ---- */
 
-static bool is_in_trash(const struct state *state, const struct replica_view *view) {
-    for (const struct point *p = NULL; (p = point_of_name_after(state, view->role, view->name, p));)
-        if (p->cause == POINT_CAUSE(REMOVAL) && p->has_origin && uuid_same(p->mark, view->mark)) return true;
-    return false;
+static const struct point *trashed_of(const struct state *state, const struct replica_view *view) {
+    return trashed_replica_of(state, view->role, view->name, view->mark);
 }
 
 static bool was_removed(const struct state *state, const struct replica_view *view) {
@@ -99,14 +98,46 @@ enum replica_disposal replica_disposal(const struct volume_job_scene *scene, con
     if (v && volume_replicated(v) && v->phase == VOLUME_REMOVING) {
         const struct agent *primary = volume_agent(state, v);
         if (v->disposal != DISPOSAL_TRASH) return REPLICA_TO_DELETE;
+        if (state_keeps_replica_images(state) && volume_is_in_doubt(v)) return REPLICA_TO_TRASH;
         bool awaits = primary && primary != agent && scene->reporter_of(scene->ctx, primary).connected;
         return awaits ? REPLICA_AWAITS_PRIMARY : REPLICA_TO_TRASH;
     }
     bool was_primary = uuid_same(view->primary, agent->uuid);
     if (timeline_has_purge(state, view->mark)) return REPLICA_TO_DELETE;
-    if (!v || was_removed(state, view))
-        return !was_primary && is_in_trash(state, view) ? REPLICA_TO_DELETE : REPLICA_TO_TRASH;
+    if (!v || was_removed(state, view)) {
+        bool is_surplus = !was_primary && trashed_of(state, view) && !state_keeps_replica_images(state);
+        return is_surplus ? REPLICA_TO_DELETE : REPLICA_TO_TRASH;
+    }
+    if (volume_was_recovered_without(state, v, agent)) return REPLICA_TO_TRASH;
     return was_primary && !volume_replicated(v) ? REPLICA_TO_TRASH : REPLICA_TO_DELETE; /* a conversion, or a move */
+}
+
+/* Returns when the volume's data was last current, or 0 if the log does not say. Snapshots are dated by the clocks of
+ * agents, and none may appear newer than the data that it was taken from. */
+static uint64_t last_current_wall_ms(const struct state *state, const struct volume *v) {
+    uint64_t wall_ms = v->retired_wall_ms;
+    for (const struct point *p = NULL;
+         wall_ms && v->was_current && (p = point_of_name_after(state, v->role, v->name, p));)
+        if (p->kind != POINT_KIND(TRASH) && uuid_same(p->mark, v->mark) && p->wall_ms >= wall_ms)
+            wall_ms = time_add(p->wall_ms, 1);
+    return wall_ms;
+}
+
+/* The replica that reaches the trash second becomes a mirror of the first. */
+static void removal_mirror(const struct state *state, const struct point *first, Conclave__PointLink__Removal *ret) {
+    if (!first || !state_keeps_replica_images(state)) return;
+    ret->has_point = ret->has_wall_ms = true;
+    ret->point = first->id;
+    ret->wall_ms = first->wall_ms;
+}
+
+/* If the primary is in doubt, the two replicas may differ, and each is dated by its own agent. */
+static void removal_identify(const struct state *state, const struct volume *v, Conclave__PointLink__Removal *ret) {
+    if (volume_is_in_doubt(v)) return;
+    ret->wall_ms = last_current_wall_ms(state, v);
+    ret->has_wall_ms = ret->wall_ms != 0;
+    if (v->was_current && volume_replicated(v))
+        removal_mirror(state, trashed_replica_of(state, v->role, v->name, v->mark), ret);
 }
 
 static void volume_removal_add(const struct ordering *o, const struct volume *v) {
@@ -117,8 +148,32 @@ static void volume_removal_add(const struct ordering *o, const struct volume *v)
     removal->mark = mark_of(v);
     removal->has_purge = removal->purge = v->disposal != DISPOSAL_TRASH;
     if (v->was_current) removal->origin = origin_make(o, v, NULL);
+    removal_identify(o->state, v, removal);
     if (v->was_current && !removal->purge) o->orders->trash = true; /* it was on when the volume was removed */
     APPEND(o, o->orders, removals, removal);
+}
+
+/* A replica's own view proves nothing, because the volume may have failed over or gone on alone without it. */
+static bool was_current_until_removal(const struct state *state, const struct agent *agent,
+                                      const struct replica_view *view) {
+    const uint64_t final_epoch = timeline_final_epoch(state, view->mark);
+    const bool was_primary = uuid_same(view->primary, agent->uuid);
+    if (view->origin != state_origin(state)) return false;
+    if (final_epoch != EVERY_EPOCH) return view->epoch == final_epoch && (was_primary || view->current);
+    return view->current && !was_primary && !trashed_of(state, view) && !state_family(state, view->role, view->name);
+}
+
+/* The record goes when the primary is in the trash, so the secondary takes the origin from there. */
+static void late_replica_describe(const struct ordering *o, const struct replica_view *view,
+                                  Conclave__PointLink__Removal *ret) {
+    const struct point *first = trashed_of(o->state, view);
+    ret->origin = origin_make(o, NULL, NULL);
+    if (!first || !ret->origin) return;
+    ret->origin->stack = *first->stack ? first->stack : NULL;
+    ret->origin->has_revision = first->revision != 0;
+    ret->origin->revision = first->revision;
+    writers_add(o, first->writers, ret->origin);
+    removal_mirror(o->state, first, ret);
 }
 
 /* Only data that was up to date gets an origin, because a rollback restores such entries without asking. */
@@ -133,10 +188,14 @@ static void replica_removal_add(const struct ordering *o, const Conclave__Link__
     removal->name = message->view->name;
     removal->mark = message->view->mark;
     removal->has_purge = removal->purge = replica_disposal(o->scene, o->agent, &order.view) == REPLICA_TO_DELETE;
-    bool is_current =
-        v ? v->was_current && v->secondary_current && uuid_same(v->secondary, o->agent->uuid)
-          : order.view.current && was_removed(o->state, &order.view) && !is_in_trash(o->state, &order.view);
-    if (is_current) removal->origin = origin_make(o, v, NULL);
+    if (!v && was_current_until_removal(o->state, o->agent, &order.view))
+        late_replica_describe(o, &order.view, removal);
+    if (v && v->was_current && volume_secondary_is_current(v) && uuid_same(v->secondary, o->agent->uuid)) {
+        removal->origin = origin_make(o, v, NULL);
+        removal_identify(o->state, v, removal);
+    }
+    removal->has_discard_epoch = v && v->discard_epoch && v->disposal == DISPOSAL_TRASH;
+    removal->discard_epoch = v ? v->discard_epoch : 0;
     APPEND(o, o->orders, removals, removal);
 }
 
@@ -210,6 +269,8 @@ static void restore_add(const struct ordering *o, const struct volume_job *job, 
     if (source && source == o->agent) APPEND(o, o->orders, sources, source_make(o, point));
     bool is_home = v && uuid_same(v->home, o->agent->uuid);
     if (!v || !(is_home || volume_has_side_on(v, o->agent))) return;
+    bool reuses_image = item->creates && volume_replicated(v);
+    if (reuses_image && !is_home) return; /* DRBD brings the data to the secondary */
     bool is_backup = point && point_is_backup(point);
     if (is_backup && backups_are_in_maintenance(o->state, point->role)) return;
     Conclave__PointLink__RestoreOrder *order = NEW(o, RestoreOrder, RESTORE_ORDER);
@@ -224,6 +285,8 @@ static void restore_add(const struct ordering *o, const struct volume_job *job, 
     order->replaced = item->replaced ? item->replaced : volume_job_point_id(job, i, o->agent->uuid);
     order->origin = origin_make(o, v, job);
     order->has_creates = order->creates = item->creates || (!volume_replicated(v) && v->found == FOUND(MISSING));
+    order->has_reuse_image = order->reuse_image =
+        job->committed ? reuses_image : restore_may_reuse_image(o->state, item);
     order->has_evicts = order->evicts = job->evicts;
     order->has_is_test = order->is_test = !strncmp(item->name, BACKUP_TEST_PREFIX, strlen(BACKUP_TEST_PREFIX));
     order->has_standby = order->standby = !is_home;

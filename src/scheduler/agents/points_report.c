@@ -20,6 +20,7 @@ static int age_compare(const void *a, const void *b) {
 /* A newer agent may send fields that the log must not contain. */
 static void unknown_fields_drop(Conclave__Points__Point *point) {
     point->base.n_unknown_fields = 0;
+    point->has_stored_wall_ms = false;
     if (!point->origin) return;
     point->origin->base.n_unknown_fields = 0;
     for (size_t i = 0; i < point->origin->n_writers; i++)

@@ -2,6 +2,7 @@
  * The orders that the leader gives to the sides of replicated volumes (replica_plan.h). */
 #include "scheduler/planner/replica_status.h"
 #include "scheduler/planner/replica_verdict.h"
+#include "scheduler/state/points/trashed_replicas.h"
 #include "scheduler/state/timeline.h"
 
 static enum peer_state peer_state_of(const struct side_status *peer) {
@@ -27,6 +28,9 @@ static bool secondary_is_source(const struct volume_status *vs) {
 static void advice_make(const struct volume_status *vs, const struct side_status *own, const struct side_status *peer,
                         struct replica_advice *ret) {
     ret->peer_heard = peer->all.unheard_ms < REPLICA_UNHEARD_MS && peer->evidence.probe != PROBE_HUNG;
+    /* A discarded side must learn of the choice before the primary connects, or the resync would overwrite it. */
+    if (peer == &vs->secondary && vs->v->discard_epoch && !vs->v->secondary_current)
+        ret->peer_heard &= peer->any && peer->any->view.epoch >= vs->v->discard_epoch;
     ret->peer_serves = peer == &vs->primary && primary_serves(vs);
     ret->may_invalidate = own == &vs->primary ? secondary_is_source(vs) : ret->peer_serves && !vs->v->secondary_current;
     /* The rollback is logged first, so that a quick resync cannot make it go unreported. */
@@ -58,6 +62,8 @@ static void order_make(const struct replica_scene *scene, const struct volume *v
     ret->view.position = position_of(scene, v);
     ret->waits = v->waits;
     ret->chosen = v->chosen;
+    ret->discard_epoch = v->discard_epoch;
+    ret->trashed_image = volume_trashed_image(scene->state, v, agent);
     ret->verify = v->verify == v->verified ? 0 : v->verify;
     ret->throttled = ret->verify && v->verify_mode == VERIFY_SCHEDULED;
     ret->repair = v->repair == v->repaired ? 0 : v->repair;

@@ -101,16 +101,17 @@ static bool ask_plan(const struct volume_status *vs, struct replica_plan *ret) {
 /* Returns why the secondary should take over, or NULL. Its report is of this epoch. */
 static const char *swap_cause(const struct volume_status *vs) {
     const struct replica_report *p = vs->primary.now, *s = vs->secondary.now;
-    bool unheard = vs->primary.all.unheard_ms >= REPLICA_UNHEARD_MS || vs->primary.all.machine_suspect;
     if (!vs->primary.agent || agent_given_up(vs->primary.agent)) return "the primary's machine was marked as gone";
-    if (unheard && !s->connected) return "neither the masters nor the secondary can reach the primary";
+    if (replica_condition_of(vs, CHOICE_PRIMARY).is_dead)
+        return "neither the masters nor the secondary can reach the primary";
     if (vs->primary.evidence.probe == PROBE_HUNG) return "the primary's disk is hung";
     if (vs->primary.all.timed_out && vs->primary.all.unheard_ms >= BLOCKED_MS && s->evidence.idle)
         return "the primary's machine is not responding, and the secondary is receiving no writes from it";
     if (p && is_rolled_back(&vs->primary) && !p->connected) return "the primary's disk was rolled back";
     if (p && p->evidence.trust == TRUST_REBOOTED && !p->complete && !p->connected && !s->connected)
         return "the primary's machine rebooted";
-    if (p ? p->disk == DISK_DISKLESS && (p->primary || *p->error) : unheard && s->peer_disk == DISK_DISKLESS)
+    if (p ? p->disk == DISK_DISKLESS && (p->primary || *p->error)
+          : is_unheard(&vs->primary) && s->peer_disk == DISK_DISKLESS)
         return "the primary's disk failed";
     if (p && vs->v->waits && !p->complete) return "its primary has restarted, and cannot reach its secondary";
     bool arrives = vs->v->phase == VOLUME_MOVING && uuid_same(vs->v->target, vs->v->secondary);
@@ -125,9 +126,9 @@ static bool companions_are_at_rest(const struct volume_status *vs) {
 }
 
 static bool swap_plan(const struct volume_status *vs, struct replica_plan *ret) {
-    if (!vs->v->secondary_current || !vs->secondary.now || !vs->secondary.now->complete) return false;
+    if (!replica_condition_of(vs, CHOICE_SECONDARY).can_take_over) return false;
     const char *why = swap_cause(vs);
-    if (!why || is_stalled(&vs->secondary) || !companions_are_ready(vs)) return false;
+    if (!why || !companions_are_ready(vs)) return false;
     bool is_planned = vs->v->phase == VOLUME_MOVING && vs->primary.now && vs->primary.now->complete;
     return (!is_planned || companions_are_at_rest(vs)) && plan(vs, REPLICA_STEP(SWAP), why, ret);
 }
@@ -279,6 +280,24 @@ static struct sizes sizes_of(const struct volume_status *vs, const struct replic
     return ret;
 }
 
+/* Apply and the readers see no reports. They need this to let a backup replace a volume, and to give the right advice.
+ * A replica whose agent is not connected keeps its last judgment. */
+static bool unusable_plan(const struct volume_status *vs, struct replica_plan *ret) {
+    uint32_t unusable = 0;
+    if (!state_keeps_replica_images(vs->state) || !volume_on_device(vs->v)) return false;
+    const bool is_dead = replica_condition_of(vs, CHOICE_PRIMARY).is_dead;
+    for (enum replica_choice side = CHOICE_SECONDARY; is_dead && side <= CHOICE_PREVIOUS; side++) {
+        const struct replica_condition condition = replica_condition_of(vs, side);
+        if (condition.is_reported ? condition.fault != NULL : volume_side_is_unusable(vs->v, side))
+            unusable |= 1u << side;
+    }
+    if (unusable == vs->v->unusable) return false;
+    (void)plan(vs, REPLICA_STEP(PROGRESS), NULL, ret);
+    ret->step.has_unusable = true;
+    ret->step.unusable = unusable;
+    return true;
+}
+
 static bool progress_plan(const struct volume_status *vs, struct replica_plan *ret) {
     const struct volume *v = vs->v;
     /* A side with a hung disk may be unable to take a new epoch. */
@@ -314,6 +333,6 @@ bool replica_plan_routine(const struct replica_scene *scene, const struct volume
                           struct replica_plan *ret) {
     const struct volume_status vs = volume_status_of(scene, volume);
     if (!volume_is_managed(volume) || volume_is_disputed(scene, volume) || volume->unconfirmed) return false;
-    return secondary_plan(&vs, cursor, ret) || hand_over_plan(&vs, ret) || growth_plan(&vs, ret) ||
-           progress_plan(&vs, ret) || repair_end_plan(&vs, ret) || verify_plan(&vs, ret);
+    return unusable_plan(&vs, ret) || secondary_plan(&vs, cursor, ret) || hand_over_plan(&vs, ret) ||
+           growth_plan(&vs, ret) || progress_plan(&vs, ret) || repair_end_plan(&vs, ret) || verify_plan(&vs, ret);
 }

@@ -6,6 +6,7 @@
 #include "scheduler/planner/replica_verdict.h"
 #include "scheduler/planner/volumes/volume_space.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/points/trashed_replicas.h"
 
 #define CANDIDATES_MAX 256   /* machines that one search judges */
 #define FAILING_MS     60000 /* A secondary that has no disk for so long is replaced. */
@@ -49,17 +50,19 @@ static bool may_stand_by(const struct volume_status *vs, const struct agent *age
            !volume_standing_by(vs->state, v->role, v->name, agent);
 }
 
-/* Lower is better, and UINT32_MAX is impossible: another zone, then room, then few sides. */
+/* Lower is better, and UINT32_MAX is impossible: a trashed image, another zone, room, then few sides. */
 static uint32_t candidate_cost(const struct volume_status *vs, const struct agent *agent) {
     if (!may_stand_by(vs, agent) || agent_drains(agent) || agent->vacating || agent->shutdown_wall_ms)
         return UINT32_MAX;
     const struct side_status side = side_status_of(vs->scene, vs->v, agent);
-    if (!side.any && (side.all.room < vs->v->size || space_lacking(vs->state, agent, side.all.room, vs->v->size)))
+    const bool has_image = volume_trashed_image(vs->state, vs->v, agent) != 0;
+    if (!side.any && !has_image &&
+        (side.all.room < vs->v->size || space_lacking(vs->state, agent, side.all.room, vs->v->size)))
         return UINT32_MAX;
     enum misfit misfit = placement_of_standby(vs->state, vs->v, agent, NULL).misfit;
     if (misfit != MISFIT_NONE && misfit != MISFIT_FULL) return UINT32_MAX;
     uint32_t same_zone = !strcmp(agent->zone, vs->primary.agent->zone), full = misfit == MISFIT_FULL;
-    return (2 * same_zone + full) * AGENT_REPLICAS_MAX + (uint32_t)side.all.count;
+    return has_image ? 0 : 1 + (2 * same_zone + full) * AGENT_REPLICAS_MAX + (uint32_t)side.all.count;
 }
 
 static const struct agent *candidate_find(const struct volume_status *vs, uint32_t *cursor) {

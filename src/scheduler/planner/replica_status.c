@@ -103,7 +103,7 @@ enum growth_wait volume_growth_wait(const struct volume_status *vs, uint64_t byt
     return p->evidence.device_bytes ? GROWTH_READY : GROWTH_OLD_AGENT;
 }
 
-/* ---- requests of operators ---- */
+/* ---- whether a replica can be used ---- */
 
 static const char *side_refusal(const struct side_status *side) {
     const struct replica_report *r = side->any;
@@ -116,23 +116,62 @@ static const char *side_refusal(const struct side_status *side) {
     return NULL;
 }
 
+/* The log knows only when a secondary was named, so the replica's own record of its age counts first. */
+struct replica_condition replica_condition_of(const struct volume_status *vs, enum replica_choice choice) {
+    const struct volume *v = vs->v;
+    const struct side_status previous = side_status_of(vs->scene, v, volume_side_agent(vs->state, v, CHOICE_PREVIOUS));
+    const struct side_status *side = choice == CHOICE_PRIMARY ? &vs->primary : &vs->secondary;
+    const struct side_status *peer = choice == CHOICE_PRIMARY ? &vs->secondary : &vs->primary;
+    if (choice == CHOICE_PREVIOUS) side = &previous;
+    const bool is_linked = choice != CHOICE_PREVIOUS && peer->any && peer->any->connected;
+    struct replica_condition ret = {
+        .agent = side->agent, .is_reported = side->all.reported, .fault = side_refusal(side)};
+    ret.is_dead = !side->agent || agent_given_up(side->agent) || (is_unheard(side) && !is_linked);
+    if (choice == CHOICE_SECONDARY)
+        ret.can_take_over = v->secondary_current && side->now && side->now->complete && !is_stalled(side);
+    ret.is_outdated =
+        choice == CHOICE_PREVIOUS || is_rolled_back(side) || (choice == CHOICE_SECONDARY && !v->secondary_current);
+    if (!ret.is_outdated) return ret;
+    if (choice == CHOICE_PREVIOUS) ret.current_wall_ms = v->previous_wall_ms;
+    if (side->any && side->any->current_wall_ms) ret.current_wall_ms = side->any->current_wall_ms;
+    return ret;
+}
+
+bool volume_can_fail_over(const struct volume_status *vs) {
+    return replica_condition_of(vs, CHOICE_SECONDARY).can_take_over && companions_are_ready(vs);
+}
+
+struct replica_condition replica_best_standby(const struct volume_status *vs) {
+    const struct replica_condition secondary = replica_condition_of(vs, CHOICE_SECONDARY);
+    const struct replica_condition previous = replica_condition_of(vs, CHOICE_PREVIOUS);
+    if (secondary.fault) return previous.fault ? (struct replica_condition){0} : previous;
+    return !previous.fault && secondary.is_outdated && previous.current_wall_ms > secondary.current_wall_ms ? previous
+                                                                                                            : secondary;
+}
+
+/* ---- requests of operators ---- */
+
+/* Apply knows only the log. It would call a primary well that has just stopped, and it would take a fault of the
+ * secondary for one of the primary. */
 const char *replica_choice_refusal(const struct replica_scene *scene, const struct volume *v,
                                    enum replica_choice choice) {
-    const struct side_status primary = side_status_of(scene, v, volume_agent(scene->state, v));
-    const struct side_status chosen = side_status_of(scene, v, volume_side_agent(scene->state, v, choice));
-    bool in_doubt = v->waits || v->unconfirmed || is_rolled_back(&primary);
+    const struct volume_status vs = volume_status_of(scene, v);
+    const struct side_status *primary = &vs.primary;
+    bool in_doubt = v->waits || v->unconfirmed || is_rolled_back(primary);
     if (!volume_on_device(v) || (choice == CHOICE_PRIMARY && !in_doubt)) return NULL;
-    const char *refusal = side_refusal(&chosen);
-    if (refusal || in_doubt) return refusal;
-    /* Apply knows only the log. It would call a primary well that has just stopped, and it would take a fault of the
-     * secondary for one of the primary. */
-    if (!primary.agent || primary.agent->status != AGENT_ACTIVE || primary.agent->silent) return NULL;
-    if (!primary.now || is_stalled(&primary))
-        return *v->trouble ? NULL
-                           : "the primary has only just stopped responding; wait for a failover, or retry shortly";
-    if (*v->trouble && primary.now->open && !*primary.now->error)
-        return "the primary is still active, and its newer writes would be lost";
-    return NULL;
+    const char *fault = replica_condition_of(&vs, choice).fault;
+    if (fault || in_doubt) return fault;
+    if (!primary->agent || primary->agent->status != AGENT_ACTIVE || primary->agent->silent) return NULL;
+    if (primary->now && !is_stalled(primary)) {
+        bool serves = *v->trouble && primary->now->open && !*primary->now->error;
+        return serves ? "the primary is still active, and its newer writes would be lost" : NULL;
+    }
+    if (*v->trouble) return NULL;
+    if (volume_can_fail_over(&vs))
+        return "the primary has only just stopped responding; wait for a failover, or retry shortly";
+    if (!replica_condition_of(&vs, CHOICE_PRIMARY).is_dead) return "the primary may still be running; retry shortly";
+    if (state_keeps_replica_images(scene->state)) return NULL;
+    return "below feature level 6, the primary's agent must be marked as unreachable first; retry in a minute";
 }
 
 const char *replica_repair_refusal(const struct replica_scene *scene, const struct volume *v) {

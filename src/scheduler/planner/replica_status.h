@@ -35,10 +35,31 @@ static inline bool is_stalled(const struct side_status *side) {
     return side->evidence.probe >= PROBE_OVERDUE;
 }
 
+static inline bool is_unheard(const struct side_status *side) {
+    return side->all.unheard_ms >= REPLICA_UNHEARD_MS || side->all.machine_suspect;
+}
+
 /* For any agent. It consults no witness. */
 struct side_status side_status_of(const struct replica_scene *scene, const struct volume *v, const struct agent *agent);
 /* It also records the heartbeats of the two sides in the scene's witnesses. */
 struct volume_status volume_status_of(const struct replica_scene *scene, const struct volume *v);
+
+/* Whether a replica can be used. Failovers, choices, restores and recoveries all rely on this one judgment. */
+struct replica_condition {
+    const struct agent *agent; /* NULL: the volume has no such replica, or the cluster has forgotten its machine */
+    bool is_dead;              /* its machine was given up, or neither the masters nor the other replica can reach it */
+    bool is_reported;          /* its agent is connected, so `fault` describes the data */
+    const char *fault;         /* why its data cannot be used; NULL: it is consistent */
+    bool can_take_over;        /* it is the secondary, and provably has every acknowledged write */
+    bool is_outdated;          /* the log says that it lacks writes */
+    uint64_t current_wall_ms;  /* when its data was last known to be current; 0: it still is, or that is not known */
+};
+struct replica_condition replica_condition_of(const struct volume_status *vs, enum replica_choice side);
+/* Whether the secondary takes over as soon as the primary fails. */
+bool volume_can_fail_over(const struct volume_status *vs);
+/* Returns the usable replica with the newest data other than the primary. Its `agent` is NULL if there is none. */
+struct replica_condition replica_best_standby(const struct volume_status *vs);
+
 struct side_fault {
     const struct side_status *side;
     const char *text; /* NULL: there is no fault */

@@ -38,6 +38,11 @@ static bool removal_is_logged(const struct state *state, const struct replica_vi
     return epoch == EVERY_EPOCH || (view->epoch <= epoch && !view_was_lost(state, NULL, view));
 }
 
+bool volume_was_recovered_without(const struct state *state, const struct volume *v, const struct agent *agent) {
+    return v->recovered && state_keeps_replica_images(state) && !uuid_is_set(v->secondary) &&
+           !uuid_same(v->previous, agent->uuid);
+}
+
 enum replica_verdict replica_verdict(const struct state *state, const struct agent *agent,
                                      const struct replica_view *view) {
     const struct volume *v = volume_of_view(state, view);
@@ -49,6 +54,7 @@ enum replica_verdict replica_verdict(const struct state *state, const struct age
     if (v->phase == VOLUME_REMOVING) return REPLICA_OBSOLETE;
     if (v->unconfirmed || volume_has_side_on(v, agent)) return REPLICA_NEEDED;
     if (!volume_accounts_for(state, v, view)) return REPLICA_UNKNOWN;
+    if (volume_was_recovered_without(state, v, agent)) return REPLICA_OBSOLETE;
     return v->secondary_current ? REPLICA_OBSOLETE : REPLICA_NEEDED;
 }
 

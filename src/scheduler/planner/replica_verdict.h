@@ -19,6 +19,8 @@ enum replica_verdict replica_verdict(const struct state *state, const struct age
                                      const struct replica_view *view);
 /* Whether the history of the record includes the view, so that a replica with that view may be overwritten. */
 bool volume_accounts_for(const struct state *state, const struct volume *v, const struct replica_view *view);
+/* Whether a backup has replaced the volume, so that the agent's replica only keeps the new one off that machine. */
+bool volume_was_recovered_without(const struct state *state, const struct volume *v, const struct agent *agent);
 /* Whether the primary or the secondary contradicts the record. The leader then sends no order and proposes no step. */
 bool volume_is_disputed(const struct replica_scene *scene, const struct volume *v);
 /* Writes the views for the agent's AgentInventory.adopted, and returns their number. */

@@ -7,6 +7,7 @@
 
 #include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/points/rollback_data.h"
+#include "scheduler/state/points/trashed_replicas.h"
 #include "scheduler/state/volumes/replicas.h"
 
 #define PUBLISH_MS       1000  /* between two PROGRESS steps */
@@ -20,6 +21,7 @@ struct review {
     const struct volume_job *job;
     const struct volume_job_timer *timer;
     struct volume_job_plan *plan;
+    uint32_t reused_count;
     bool failed, waits, disconnected;
 };
 
@@ -147,7 +149,13 @@ static void item_review(struct review *r, uint32_t i) {
     const struct agent *agent = volume_agent(r->state, v);
     const Progress wanted = {.item = i, .step = restore_step_of(r->job), .epoch = volume_job_epoch(v)};
     r->plan->epochs[i] = wanted.epoch;
-    if (agent_require(r, agent, v->machine)) progress_review(r, progress_find(r, agent, &wanted), v);
+    if (agent_require(r, agent, v->machine)) {
+        const Progress *p = progress_find(r, agent, &wanted);
+        progress_review(r, p, v);
+        if (p && p->reuses_image && r->job->phase == VOLUME_JOB_SETTING_ASIDE &&
+            restore_may_reuse_image(r->state, item))
+            r->plan->reused_images[r->reused_count++] = i;
+    }
     if (!r->job->committed) source_review(r, item);
     if (r->job->phase == VOLUME_JOB_PREPARING) standby_review(r, v, &wanted);
     if (r->job->phase < VOLUME_JOB_SETTING_ASIDE && state_point(r->state, volume_job_point_id(r->job, i, v->home)))
@@ -222,6 +230,8 @@ bool volume_job_plan(const struct volume_job_scene *scene, const struct volume_j
         step->what = VOLUME_JOB_STEP(ADVANCE);
         step->epochs = ret->epochs;
         step->n_epochs = job->item_count;
+        step->reused_images = ret->reused_images;
+        step->n_reused_images = r.reused_count;
     } else {
         bool is_news = step->copied_bytes != job->copied_bytes || strcmp(ret->detail, job->detail) != 0;
         if (!is_news || now_ms < timer->published_ms + PUBLISH_MS) return false;

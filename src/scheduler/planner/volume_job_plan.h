@@ -37,7 +37,7 @@ struct volume_job_timer { /* the leader keeps one for each job; it begins as zer
 struct volume_job_plan { /* points into itself, so it must not be moved */
     Conclave__Log__VolumeJobStep step;
     uint64_t epochs[VOLUME_JOB_ITEMS_MAX];
-    uint32_t items[VOLUME_JOB_ITEMS_MAX];
+    uint32_t items[VOLUME_JOB_ITEMS_MAX], reused_images[VOLUME_JOB_ITEMS_MAX];
     char detail[VOLUME_JOB_DETAIL_MAX + 1];
 };
 

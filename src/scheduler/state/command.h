@@ -187,6 +187,9 @@
     X(log, stack_rollback, 1550, 6)                                                                                    \
     X(log, volume_recover, 1550, 6)                                                                                    \
     X(log, backup_inventory, 1550, 6)                                                                                  \
+    X(log, volume_choose, 1530, 6)                                                                                     \
+    X(log, replica_step, 1530, 6)                                                                                      \
+    X(log, volume_job_step, 1530, 6)                                                                                   \
     X(log, command, 5, 5)                                                                                              \
     X(log, member_replace, 1130, 5)                                                                                    \
     X(log, config, 1150, 5)                                                                                            \

@@ -8,7 +8,9 @@
 #include "base/hash.h"
 #include "scheduler/state/state_private.h"
 
-#define ENTRY_BYTES ((size_t)16)
+#define ENTRY_BYTES       ((size_t)16)
+#define FINAL_EPOCH_LEVEL 6
+#define COVERS_ALL        (UINT64_C(1) << 63) /* in the value of a removal; the other bits are then the final epoch */
 
 struct entry {
     uint64_t id, value;
@@ -80,13 +82,31 @@ void timeline_add_removal(struct state *state, const uint8_t mark[16], uint64_t 
     if (state->config.level >= TIMELINE_LEVEL) list_append(&state->leader.removed_volumes, removal);
 }
 
-uint64_t timeline_removed_epoch(const struct state *state, const uint8_t mark[16]) {
+void timeline_add_replicated_removal(struct state *state, const uint8_t mark[16], uint64_t final_epoch) {
+    struct entry removal = {removal_id(state, mark), COVERS_ALL | final_epoch};
+    list_append(&state->removed_volumes, removal);
+    if (state->config.level < FINAL_EPOCH_LEVEL) removal.value = EVERY_EPOCH;
+    if (state->config.level >= TIMELINE_LEVEL) list_append(&state->leader.removed_volumes, removal);
+}
+
+static uint64_t removal_value(const struct state *state, const uint8_t mark[16]) {
     uint64_t id = removal_id(state, mark), epoch = 0;
     for (size_t i = 0; i < entry_count(&state->removed_volumes); i++) {
         const struct entry removal = entry_at(&state->removed_volumes, i);
         if (removal.id == id && removal.value > epoch) epoch = removal.value;
     }
     return epoch;
+}
+
+uint64_t timeline_removed_epoch(const struct state *state, const uint8_t mark[16]) {
+    uint64_t value = removal_value(state, mark);
+    return value & COVERS_ALL ? EVERY_EPOCH : value;
+}
+
+uint64_t timeline_final_epoch(const struct state *state, const uint8_t mark[16]) {
+    uint64_t value = removal_value(state, mark);
+    if (value == EVERY_EPOCH) return value;
+    return value & COVERS_ALL ? value & ~COVERS_ALL : 0;
 }
 
 /* A purge is a second entry, under the complement of the ID. */

@@ -25,6 +25,9 @@ bool timeline_lacks(const struct state *state, struct timeline_position position
 bool timeline_forgot(const struct state *state, struct timeline_position position);
 /* Returns the highest epoch that a logged removal of the volume covers, or 0 if no removal is known. */
 uint64_t timeline_removed_epoch(const struct state *state, const uint8_t mark[16]);
+/* Returns the epoch at which a replicated volume was removed: only a replica with that view was current until then.
+ * It is 0 if the volume was outdated or no removal is known, and EVERY_EPOCH if a level-5 snapshot omitted it. */
+uint64_t timeline_final_epoch(const struct state *state, const uint8_t mark[16]);
 /* Whether the replicas of a removed volume bypass the trash. */
 bool timeline_has_purge(const struct state *state, const uint8_t mark[16]);
 
@@ -33,6 +36,8 @@ bool timeline_has_purge(const struct state *state, const uint8_t mark[16]);
 /* Call this before the leader record changes. */
 void timeline_end_term(struct state *state);
 void timeline_add_removal(struct state *state, const uint8_t mark[16], uint64_t epoch);
+/* This removal covers every epoch. */
+void timeline_add_replicated_removal(struct state *state, const uint8_t mark[16], uint64_t final_epoch);
 void timeline_add_purge(struct state *state, const uint8_t mark[16]); /* only from level 5 */
 /* Call this after the leader record was read from a snapshot. */
 void timeline_load(struct state *state);

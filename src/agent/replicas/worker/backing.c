@@ -7,6 +7,7 @@
 #include <linux/fs.h>
 #include <linux/loop.h>
 #include <stdio.h>
+#include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -80,6 +81,9 @@ int heartbeat_write(struct worker *w, struct err *err) {
     if (!image_is_intact(w, dir_fd))
         return err_set(err, ERR_CORRUPT,
                        "the backing file was deleted or truncated; drain this machine with --move-volumes");
+    /* A lost update only makes the data appear a few seconds older. */
+    if (w->job.has_current_data && utimensat(dir_fd, REPLICA_CURRENT, NULL, 0) != 0)
+        (void)mknodat(dir_fd, REPLICA_CURRENT, S_IFREG | 0600, 0);
     heartbeat_encode(&w->job.heartbeat, file);
     int rc = file_overwrite(dir_fd, REPLICA_HEARTBEAT, file, sizeof file, err);
     if (rc != ERR_NOT_FOUND && rc != ERR_INVALID) return rc;
@@ -101,7 +105,8 @@ static int file_open(int dir_fd, const char *name, int flags, struct err *err) {
 }
 
 static bool space_await(const struct worker *w, int fd, uint64_t bytes, char ret_notice[DISK_NOTICE_BYTES]) {
-    disk_requester_set((struct disk_requester){w->job.metadata.order.view.role, DISK_FOR_TASK});
+    disk_requester_set(
+        (struct disk_requester){w->job.metadata.order.view.role, w->job.keeps_points ? DISK_FOR_OTHER : DISK_FOR_TASK});
     int cache_fd = openat(w->work_fd, CACHE_DIRECTORY, O_PATH | O_CLOEXEC);
     bool available = disk_space_await(cache_fd, fd, bytes + SPARED_BYTES, DISK_OPTIONAL);
     (void)disk_notice_get(cache_fd, ret_notice);
@@ -184,7 +189,7 @@ static int loop_open(const struct worker *w, int dir_fd, const char *name, int f
 }
 
 static int files_delete(int dir_fd, struct err *err) {
-    const char *const names[] = {REPLICA_META, REPLICA_IMAGE, REPLICA_META BLANK, REPLICA_IMAGE BLANK};
+    const char *const names[] = {REPLICA_META, REPLICA_IMAGE, REPLICA_META BLANK, REPLICA_IMAGE BLANK, REPLICA_CURRENT};
     int rc = 0;
     for (size_t i = 0; rc == 0 && i < sizeof names / sizeof *names; i++) {
         if (unlinkat(dir_fd, names[i], 0) == 0)
@@ -217,6 +222,61 @@ static bool is_missing(int dir_fd, const char *name) {
     return faccessat(dir_fd, name, F_OK, 0) != 0 && errno == ENOENT;
 }
 
+/* ---- a trashed image ---- */
+
+static const char *trashed_entry(const struct worker *w) {
+    char path[VOLUME_PATH_BYTES];
+    return text_of("%s", point_path(REPLICAS_DIRECTORY, "", w->job.metadata.order.trashed_image, path));
+}
+
+static const char *trashed_image(const struct worker *w) {
+    return text_of("%s/" POINT_IMAGE, trashed_entry(w));
+}
+
+static bool has_trashed_image(const struct worker *w) {
+    return w->job.metadata.order.trashed_image && !is_missing(w->work_fd, trashed_image(w));
+}
+
+/* Readers of the restore point hold a lock on the image, and must not see it change. */
+static int trashed_image_release(const struct worker *w, struct err *err) {
+    int fd = file_open(w->work_fd, trashed_image(w), 0, err);
+    if (fd < 0) return fd;
+    if (flock(fd, LOCK_EX | LOCK_NB) != 0) return err_set(err, ERR_BUSY, "its restore point is being read");
+    if (CRASH_POINT("replica", unlinkat(w->work_fd, trashed_image(w), 0)) != 0)
+        return err_sys(err, errno, "taking the image from the trash");
+    int rc = directory_sync(w->work_fd, trashed_entry(w), err);
+    if (rc == 0) (void)point_directory_discard(w->work_fd, trashed_entry(w), NULL);
+    (void)close(fd);
+    return rc;
+}
+
+int backing_claim(const struct worker *w, struct err *err) {
+    return has_trashed_image(w) ? trashed_image_release(w, err) : 0;
+}
+
+/* The restore point keeps its link to the image until the first write, so a restore that fails earlier loses nothing. A
+ * secondary exists only once the primary serves, and can give its link up at once. */
+static int trashed_image_take(const struct worker *w, int dir_fd, struct err *err) {
+    int rc = files_delete(dir_fd, err);
+    if (rc) return rc;
+    if (CRASH_POINT("replica", linkat(w->work_fd, trashed_image(w), dir_fd, REPLICA_IMAGE, 0)) != 0)
+        return err_sys(err, errno, "linking the image from the trash");
+    rc = directory_sync(dir_fd, ".", err);
+    if (rc == 0 && !side_is_primary(&w->job.metadata, w->job.self)) rc = trashed_image_release(w, err);
+    if (rc) return rc;
+    struct backing_device meta;
+    rc = loop_open(w, dir_fd, REPLICA_META BLANK, O_CREAT | O_EXCL, &meta, err);
+    if (rc == 0) rc = drbd_create_md(w, meta.path, err);
+    return rc ? rc : blank_name(dir_fd, REPLICA_META, err);
+}
+
+static bool may_take_trashed_image(const struct worker *w) {
+    const struct replica_metadata *m = &w->job.metadata;
+    return has_trashed_image(w) && (side_awaits_trashed_image(m, w->job.self) || side_discards(&m->order, w->job.self));
+}
+
+/* ---- attaching, growing and deleting ---- */
+
 /* A minor that has connected without a disk has the primary's size, and rejects a smaller disk. A failure is left for
  * ACT_RESIZE to report. */
 static void stale_files_grow(const struct worker *w, int dir_fd) {
@@ -231,7 +291,11 @@ int backing_open(const struct worker *w, struct backing_device *ret_image, struc
                  struct err *err) {
     int dir_fd = directory_open(w, err);
     if (dir_fd < 0) return dir_fd;
-    if (is_missing(dir_fd, REPLICA_IMAGE) || is_missing(dir_fd, REPLICA_META)) {
+    bool lacks_files = is_missing(dir_fd, REPLICA_IMAGE) || is_missing(dir_fd, REPLICA_META);
+    if (lacks_files && may_take_trashed_image(w)) {
+        int rc = trashed_image_take(w, dir_fd, err);
+        if (rc) return rc;
+    } else if (lacks_files) {
         if (side_may_be_blank(&w->job.metadata, w->job.self)) return blanks_make(w, dir_fd, ret_image, ret_meta, err);
         return err_set(err, ERR_NOT_FOUND, "the primary's image or meta file is missing; restore it to %.60s/%.60s",
                        w->job.work, w->place.directory);
@@ -261,9 +325,11 @@ int backing_grow(const struct worker *w, struct err *err) {
     return rc ? rc : loop_grow(w, dir_fd, REPLICA_IMAGE, err);
 }
 
-/* If the disk is full, deleting `meta` frees enough space for the next attempt. */
+/* If the disk is full, deleting `meta` frees enough space for the next attempt. The image of a restore that has failed
+ * is still in the trash. */
 static int image_trash(const struct worker *w, int dir_fd, struct err *err) {
     if (!w->job.trash.len || is_missing(dir_fd, REPLICA_IMAGE)) return 0;
+    if (has_trashed_image(w) && side_is_primary(&w->job.metadata, w->job.self)) return 0;
     int entry = point_entry_make(w->work_fd, REPLICAS_DIRECTORY, &w->job.trash, err);
     if (unlinkat(dir_fd, REPLICA_META, 0) != 0 && errno != ENOENT) return err_sys(err, errno, "removing the meta file");
     return entry < 0 ? entry : dir_rename("point trash", dir_fd, REPLICA_IMAGE, entry, POINT_IMAGE, err);

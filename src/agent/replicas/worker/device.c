@@ -66,7 +66,8 @@ int device_down(struct worker *w, struct err *err) {
 /* ---- roles ---- */
 
 int device_promote(struct worker *w, struct err *err) {
-    int rc = drbd_set_fencing(w, true, err);
+    int rc = backing_claim(w, err);
+    if (rc == 0) rc = drbd_set_fencing(w, true, err);
     return rc ? rc : drbd_primary(w, false, err);
 }
 
@@ -75,6 +76,8 @@ int device_promote_alone(struct worker *w, struct err *err) {
     int rc = state_read(w, &state, err);
     if (rc) return rc;
     if (state.link != LINK_STANDALONE) return err_set(err, ERR_BUSY, "the device is still connected");
+    rc = backing_claim(w, err);
+    if (rc) return rc;
     rc = drbd_set_fencing(w, false, err);
     if (rc == 0) rc = drbd_primary(w, side_forces(&w->job.metadata, state.disk), err);
     int again = drbd_set_fencing(w, true, rc ? NULL : err);

@@ -47,6 +47,8 @@ int backing_open(const struct worker *w, struct backing_device *ret_image, struc
                  struct err *err);
 /* Whether every completed write to the image is durable. */
 int backing_is_synchronous(const struct worker *w, bool *ret, struct err *err);
+/* Removes the restore point that still shares the primary's image. Call it before the first write. */
+int backing_claim(const struct worker *w, struct err *err);
 int backing_grow(const struct worker *w, struct err *err);
 int backing_delete(const struct worker *w, bool metadata_too, struct err *err);
 

@@ -3,6 +3,7 @@
  *
  *   WORK/replicas/KEY/note           what outlives the agent (agent/replicas/metadata.h)
  *   WORK/replicas/KEY/heartbeat      reveals a restored or hung disk (agent/replicas/heartbeat.h)
+ *   WORK/replicas/KEY/current        is empty; it was last modified when the data was last known to be current
  *   WORK/replicas/KEY/image, meta    the device's data, and DRBD's metadata
  *   /run/conclave-replicas/ID/
  *     number                         a link whose text is the minor, from before that is made until it is gone
@@ -24,6 +25,7 @@
 #define REPLICA_KEY_BYTES   (VOLUME_NAME_BYTES + 17)
 #define REPLICA_NOTE        "note"
 #define REPLICA_HEARTBEAT   "heartbeat"
+#define REPLICA_CURRENT     "current"
 #define REPLICA_IMAGE       "image"
 #define REPLICA_META        "meta"
 #define REPLICA_NUMBER      "number"

@@ -4,12 +4,17 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "cli/term/plain.h"
 #include "cli/service/volume_find.h"
 #include "scheduler/state/volumes/volumes.h"
 
 #define NOTES_MAX 20
+
+#define GIGABIT_BYTES_PER_MS   110000
+#define SYNC_READ_BYTES_PER_MS 200000
+#define SYNC_SETUP_MS          10000
 
 static void note_print(const VolumeRow *v, const char *what) {
     char line[600], size[24];
@@ -117,6 +122,48 @@ struct volumes_left volumes_left_on(const struct options *o, const char *agent_i
     }
     arena_done(&c.arena);
     return left;
+}
+
+/* ---- a secondary that is moved ---- */
+
+/* The sync sends the data that is in use, and reads the whole image on both machines. */
+static const char *sync_time_text(const VolumeRow *v, uint64_t link_bytes_per_ms, char ret[32]) {
+    const uint64_t send_ms = v->bytes / link_bytes_per_ms, read_ms = v->replication->size / SYNC_READ_BYTES_PER_MS;
+    const uint64_t ms = SYNC_SETUP_MS + (send_ms > read_ms ? send_ms : read_ms);
+    return duration_text((int64_t)(ms / 1000 * 1000), ret);
+}
+
+void volume_report_single_replica(const VolumeRow *v) {
+    char what[400], fast[32], slow[32];
+    (void)snprintf(what, sizeof what,
+                   "has only one current copy of its data until its new secondary has synced, which takes about %s at "
+                   "1 Gbit/s or %s at 100 Mbit/s. If %.64s fails in that time, the writes since the move began are "
+                   "lost; conclave volume ls shows the progress",
+                   sync_time_text(v, GIGABIT_BYTES_PER_MS, fast), sync_time_text(v, GIGABIT_BYTES_PER_MS / 10, slow),
+                   v->machine);
+    note_print(v, what);
+}
+
+/* A primary on the drained machine hands over first, so its secondary's machine then has the only current replica. */
+void volumes_report_secondary_moves(const struct options *o, const char *agent_id) {
+    struct service_client c = {.o = *o};
+    VolumeList *list = NULL;
+    unsigned reported = 0;
+    arena_init(&c.arena, CLIENT_ANSWER_MAX);
+    int rc = volumes_get(&c, &(struct volume_query){0}, &c.arena, &list);
+    for (size_t i = 0; rc == 0 && i < list->n_volumes && reported < NOTES_MAX; i++) {
+        VolumeRow v = *list->volumes[i];
+        if (!v.current || !v.replication) continue;
+        const char *const ids[] = {v.agent_id, v.replication->secondary_agent_id, v.replication->previous_agent_id};
+        size_t side = 0;
+        while (side < ARRAY_SIZE(ids) && !(ids[side] && !strcmp(ids[side], agent_id)))
+            side++;
+        if (side == ARRAY_SIZE(ids) || !v.replication->secondary) continue;
+        if (side == 0) v.machine = v.replication->secondary;
+        volume_report_single_replica(&v);
+        reported++;
+    }
+    arena_done(&c.arena);
 }
 
 /* ---- a file ---- */

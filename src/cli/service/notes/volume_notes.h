@@ -3,7 +3,7 @@
 #ifndef CONCLAVE_CLI_SERVICE_NOTES_VOLUME_NOTES_H
 #define CONCLAVE_CLI_SERVICE_NOTES_VOLUME_NOTES_H
 
-#include "cli/service/client.h"
+#include "cli/service/volume_find.h"
 
 /* Says which volumes of a removed service stay. */
 void volumes_report_kept(struct service_client *c, const ServiceRow *service);
@@ -21,6 +21,11 @@ struct volumes_left {     /* of an agent that is being drained */
 };
 /* With `report` it prints each of them, and what is known of why it has not moved. */
 struct volumes_left volumes_left_on(const struct options *o, const char *agent_id, bool report);
+
+/* Says for how long each volume with a secondary on the agent has only one current replica when that is moved. */
+void volumes_report_secondary_moves(const struct options *o, const char *agent_id);
+/* The same for one volume. */
+void volume_report_single_replica(const VolumeRow *volume);
 
 /* Refuses a service that would begin to write beside one that its file has had, as after a change of its name. */
 int volumes_check_orphans(struct service_client *c, const struct compose_file *file, const char *source,

@@ -8,6 +8,7 @@
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/points/point_calls.h"
+#include "scheduler/api/volumes/replica_advice.h"
 #include "scheduler/api/volumes/reserved_machines.h"
 #include "scheduler/api/volumes/volume_rights.h"
 #include "scheduler/backups/recovery_work.h"
@@ -118,6 +119,18 @@ static bool home_select(const struct call *call, const struct point *point, cons
     return true;
 }
 
+/* The log calls a dead machine active for over a minute. Returns false after an error response. */
+static bool primary_check(const struct call *call, const struct volume *volume) {
+    if (!volume || !volume_on_device(volume)) return true;
+    const struct replica_scene scene = agents_replica_scene(call->parts->agents);
+    const struct volume_status vs = volume_status_of(&scene, volume);
+    char remedy[REMEDY_BYTES];
+    if (!replica_condition_of(&vs, CHOICE_PRIMARY).is_dead || volume_can_fail_over(&vs)) return true;
+    call_reply_format(call, 409, "The primary of %.40s on %.40s is unreachable, and cannot fail over: first %s",
+                      volume->name, volume->machine, replica_remedy(&vs, remedy));
+    return false;
+}
+
 void serve_restore_volume(struct call *call) {
     const struct state *state = call->lead->state;
     const struct point *point = call_point(call);
@@ -133,6 +146,12 @@ void serve_restore_volume(struct call *call) {
     restore.new_name = body->name;
     restore.has_evict = restore.evict = body->evict;
     if (body->machine && !home_select(call, point, body->machine, &restore)) return;
+    const struct volume *target = body->has_volume ? state_volume(state, body->volume) : point_volume(state, point);
+    if (!body->name && !primary_check(call, target)) return;
+    if (point_failover_request(call, point)) {
+        reply_unavailable(call->x, "The restore point is failing over to its mirror: try again");
+        return;
+    }
     if (body->apart && !body->machine && point_is_backup(point)) {
         const struct loss_preview agents = recovery_preview(call->parts->agents);
         const struct agent *agent = backup_test_place(state, &agents, point);

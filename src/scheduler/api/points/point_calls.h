@@ -9,6 +9,9 @@
 
 /* Returns the restore point in the argument `point`, or NULL after a 404 response. */
 const struct point *call_point(const struct call *call);
+/* If the point's machine is not connected but a mirror's is, proposes that the mirror takes over, and returns true. The
+ * caller then asks its client to try again. */
+bool point_failover_request(const struct call *call, const struct point *point);
 uint64_t volume_job_id_new(void);
 
 #endif

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/api/points/point_calls.h"
+#include "scheduler/state/backups/backups.h"
 #include "scheduler/state/points/rollback_data.h"
 
 struct request {
@@ -46,9 +48,38 @@ static void obstacle_add(const struct request *r, const struct skipped_data *dat
     struct restore_obstacle *o = &plan->obstacles[plan->obstacle_count++];
     o->code = is_marked_down(state_agent_by_uuid(r->state, data->home)) ? "machine_down" : "pending";
     o->name = r->command->stack;
-    (void)snprintf(o->text, sizeof o->text,
-                   "machine %.64s is unreachable, and has the data of volume %.100s: start its agent and try again; %s",
-                   data->machine, data->name, remedy);
+    (void)snprintf(
+        o->text, sizeof o->text,
+        "machine %.64s is unreachable, and has the data of volume %.100s: start its agent and try again; %.440s",
+        data->machine, data->name, remedy);
+}
+
+/* Data with a mirror is never skipped. Returns whether the plan must be repeated after the mirror has taken over. */
+static bool mirror_await(const struct request *r, const struct skipped_data *data, struct restore_plan *plan) {
+    if (!data->point || !point_failover_request(r->call, data->point)) return false;
+    if (plan->obstacle_count == PLAN_OBSTACLES_MAX) return true;
+    struct restore_obstacle *o = &plan->obstacles[plan->obstacle_count++];
+    o->code = "pending";
+    o->name = r->command->stack;
+    (void)snprintf(o->text, sizeof o->text, "the data of volume %.100s is failing over to its mirror: try again",
+                   data->name);
+    return true;
+}
+
+/* Once the volume exists again, the rollback needs nothing from the trash. */
+static void unreachable_add(const struct request *r, const struct skipped_data *data, struct restore_plan *plan) {
+    const struct point *p = data->point;
+    const struct point *backup = p && p->kind == POINT_KIND(TRASH) ? point_mark_backup(r->state, p) : NULL;
+    const bool has_role = backup && strcmp(backup->role, "*") != 0;
+    char remedy[440] = "";
+    if (backup && !point_volume(r->state, p))
+        (void)snprintf(remedy, sizeof remedy,
+                       "if it is lost, first run conclave volume restore %.150s%s%.100s --from " POINT_ID_FORMAT
+                       " to use the backup; ",
+                       backup->name, has_role ? " --role " : "", has_role ? backup->role : "", backup->id);
+    const size_t len = strlen(remedy);
+    (void)snprintf(remedy + len, sizeof remedy - len, "to roll back without this data, add --skip-unreachable-data");
+    obstacle_add(r, data, remedy, plan);
 }
 
 static void machines_list(const struct request *r, const struct data_plan *data,
@@ -89,7 +120,7 @@ struct restore_plan *plan_with_skipped_data(const struct call *call, const struc
         restore_plan_skipping(r.state, target, command, (struct machine_filter){is_unavailable, &r});
     const struct data_plan *data = &plan->data;
     for (const struct skipped_data *s = data->skipped; s < data->skipped + data->skipped_count; s++)
-        if (!may_skip(&r, s)) obstacle_add(&r, s, "to roll back without this data, add --skip-unreachable-data", plan);
+        if (!mirror_await(&r, s, plan) && !may_skip(&r, s)) unreachable_add(&r, s, plan);
     if (plan->obstacle_count || !data->skipped_count) return plan;
     if (state_config(r.state)->level < SKIPPED_DATA_LEVEL) return skips_force(&r, target, plan, command);
     machines_list(&r, data, command);

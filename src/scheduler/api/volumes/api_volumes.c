@@ -4,11 +4,13 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "conclave/catalog.pb-c.h"
 #include "scheduler/agents/volume_orders.h"
 #include "scheduler/api/answer.h"
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
+#include "scheduler/api/volumes/replica_advice.h"
 #include "scheduler/api/volumes/reserved_machines.h"
 #include "scheduler/api/volumes/volume_rights.h"
 #include "scheduler/planner/replica_plan.h"
@@ -55,6 +57,12 @@ static enum replica_choice choice_of(const Conclave__Catalog__VolumeChange *body
     return body->side && !strcmp(body->side, "previous") ? CHOICE_PREVIOUS : CHOICE_PRIMARY;
 }
 
+/* For a replica whose agent is too old to report the age of its data. */
+static uint64_t stale_since_wall_ms(const struct replica_scene *scene, const struct volume *volume) {
+    const uint64_t now_ms = clock_wall_ms(), age_ms = scene->cluster_ms - volume->stale_ms;
+    return age_ms < now_ms ? now_ms - age_ms : now_ms;
+}
+
 static void choose_serve(const struct call *call, const struct volume *volume,
                          const Conclave__Catalog__VolumeChange *body) {
     const struct replica_scene scene = agents_replica_scene(call->parts->agents);
@@ -62,15 +70,32 @@ static void choose_serve(const struct call *call, const struct volume *volume,
     const struct agent *agent = volume_side_agent(scene.state, volume, choice);
     const char *refusal = agent ? replica_choice_refusal(&scene, volume, choice) : NULL;
     bool secondary = choice == CHOICE_SECONDARY, previous = choice == CHOICE_PREVIOUS;
+    Conclave__Catalog__VolumeChanged draft = CONCLAVE__CATALOG__VOLUME_CHANGED__INIT;
+    const char *next = "see conclave volume show";
+    char remedy[REMEDY_BYTES];
+    bool has_failed = false;
+    if (volume_on_device(volume)) {
+        const struct volume_status vs = volume_status_of(&scene, volume);
+        const struct replica_condition chosen = replica_condition_of(&vs, choice);
+        const bool is_dead = replica_condition_of(&vs, CHOICE_PRIMARY).is_dead;
+        const bool keeps_images = state_keeps_replica_images(scene.state);
+        if (is_dead && chosen.fault) next = replica_remedy(&vs, remedy);
+        has_failed = is_dead && keeps_images && choice != CHOICE_PRIMARY;
+        draft.has_lost_since_wall_ms = chosen.is_outdated;
+        draft.lost_since_wall_ms =
+            chosen.current_wall_ms ? chosen.current_wall_ms : stale_since_wall_ms(&scene, volume);
+        draft.has_keeps_discarded = draft.keeps_discarded =
+            keeps_images && (choice != CHOICE_PRIMARY || volume_is_in_doubt(volume));
+    }
     if (refusal)
-        call_reply_format(call, 409, "Cannot choose %.40s for %.40s: %s; see conclave volume show", agent->hostname,
-                          volume->name, refusal);
+        call_reply_format(call, 409, "Cannot choose %.40s for %.40s: %s; %s", agent->hostname, volume->name, refusal,
+                          next);
     else
         call_propose(call,
                      COMMAND(volume_choose, .volume = volume->number, .service = body->service,
                              .has_secondary = secondary, .secondary = secondary, .has_previous = previous,
-                             .previous = previous),
-                     NULL);
+                             .previous = previous, .has_failed_epoch = has_failed, .failed_epoch = volume->epoch),
+                     &draft.base);
 }
 
 /* `blocks`: copy differing blocks from the primary, instead of repairing the file system. */
@@ -110,6 +135,10 @@ static void remove_serve(const struct call *call, const struct volume *volume, b
     draft.no_trash = (char *)(purge ? "it is purged" : no_trash_reason(state, volume));
     draft.has_trash_ms = !draft.no_trash;
     draft.trash_ms = state_config(state)->trash_keep_ms;
+    const struct agent *secondary = volume_secondary_is_current(volume) ? volume_secondary(state, volume) : NULL;
+    draft.has_trashes_secondary = draft.trashes_secondary = !draft.no_trash && state_keeps_replica_images(state) &&
+                                                            secondary &&
+                                                            agents_here(call->parts->agents, secondary->number);
     purge &= state_keeps_points(state);
     call_propose(call, COMMAND(volume_remove, .volume = volume->number, .has_purge = purge, .purge = purge),
                  &draft.base);

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "scheduler/reader/volumes/replica_reasons.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
+#include "scheduler/state/backups/backups.h"
 #include "scheduler/state/constraints.h"
 #include "services/spec/spec_replicas.h"
 
@@ -121,6 +122,21 @@ void replica_notes_add(const struct replica_request *w, struct volume_notes *ret
     if (name && policy->restart.condition == RESTART_NONE && !w->spec->schedule)
         NOTE("the restart policy prevents the service from restarting after %.60s fails over; use restart: always",
              name);
+}
+
+/* ---- a dead primary ---- */
+
+const char *replica_remedy(const struct volume_status *vs, char ret[REMEDY_BYTES]) {
+    const struct replica_condition best = replica_best_standby(vs);
+    if (best.agent)
+        (void)snprintf(ret, REMEDY_BYTES, "run conclave volume choose %.255s %.64s", vs->v->name, best.agent->hostname);
+    else if (volume_backup(vs->state, vs->v))
+        (void)snprintf(ret, REMEDY_BYTES, "start %.64s, or if it is lost, run conclave backup restore --missing",
+                       vs->v->machine);
+    else
+        (void)snprintf(ret, REMEDY_BYTES, "start %.64s, or to give up the data, run conclave volume abandon %.255s",
+                       vs->v->machine, vs->v->name);
+    return ret;
 }
 
 /* ---- alarms ---- */

@@ -4,6 +4,7 @@
 
 #include "conclave/point_link.pb-c.h"
 #include "scheduler/apply/points/apply_points.h"
+#include "scheduler/apply/volumes/apply_volumes.h"
 #include "scheduler/apply/volumes/apply_written_files.h"
 #include "scheduler/state/backups/backup_change.h"
 #include "scheduler/state/backups/backup_status.h"
@@ -46,9 +47,18 @@ static void items_advance(struct apply *a, const struct volume_job *job) {
     volume_job_tell(a, job);
 }
 
+/* An item that cannot reuse its image after all is staged and installed as a local volume. */
+static void images_reuse(struct apply *a, const struct volume_job *job, const Conclave__Log__VolumeJobStep *c) {
+    for (size_t i = 0; i < c->n_reused_images; i++) {
+        const struct volume_job_item *item = volume_job_item(a->state, job, c->reused_images[i]);
+        if (item && restore_may_reuse_image(a->state, item))
+            replication_resume(a, state_volume(a->state, item->volume), state_point(a->state, item->point));
+    }
+}
+
 /* A rollback switches its versions at the point of no return, while its services are held. Nothing that happens later
  * can therefore leave the old data with the new release. */
-static void restore_advance(struct apply *a, struct volume_job *job) {
+static void restore_advance(struct apply *a, struct volume_job *job, const Conclave__Log__VolumeJobStep *c) {
     const enum volume_job_phase next = job->phase + 1;
     bool commits = next == VOLUME_JOB_INSTALLING, switches = job->with_data || (job->to && !job->revision);
     if (next == VOLUME_JOB_DONE) {
@@ -59,6 +69,7 @@ static void restore_advance(struct apply *a, struct volume_job *job) {
     } else {
         volume_job_phase_set(a, job, next);
         job->committed = commits;
+        if (commits) images_reuse(a, job, c);
         items_advance(a, job);
     }
 }
@@ -67,13 +78,13 @@ enum outcome_code apply_volume_job_step(struct apply *a, const Conclave__Log__Vo
     const struct volume_job *found = state_volume_job_by_id(a->state, c->job);
     const char *detail = c->detail ? c->detail : "";
     if (strlen(detail) > VOLUME_JOB_DETAIL_MAX || c->n_items > VOLUME_JOB_ITEMS_MAX ||
-        (c->what == VOLUME_JOB_STEP(FAIL) && !*detail))
+        c->n_reused_images > VOLUME_JOB_ITEMS_MAX || (c->what == VOLUME_JOB_STEP(FAIL) && !*detail))
         return apply_refuse(a, "The step of a volume job is malformed");
     if (!found || !volume_job_is_active(found) || found->phase != c->phase) return OUTCOME_NO_CHANGE;
     if (c->what == VOLUME_JOB_STEP(ADVANCE)) {
         if (!may_advance(a->state, found, c)) return OUTCOME_NO_CHANGE;
         if (found->phase == VOLUME_JOB_WAITING) return waiting_end(a, found);
-        restore_advance(a, volume_job_change(a->state, found));
+        restore_advance(a, volume_job_change(a->state, found), c);
         return OUTCOME_OK;
     }
     struct volume_job *job = volume_job_change(a->state, found);

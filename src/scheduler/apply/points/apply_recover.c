@@ -1,9 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Starts the restore job that replaces the volumes of a lost machine. recovery_end.h describes how it ends. */
 #include "scheduler/apply/points/apply_points.h"
+#include "scheduler/apply/volumes/apply_volumes.h"
 #include "scheduler/state/points/lost_volumes.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/volumes/volume_change.h"
+
+/* The machine can then take the new volume or its secondary. Its replica goes to the trash if it is consistent. */
+static void secondary_drop(struct apply *a, const struct volume *lost) {
+    volume_tell(a, lost);
+    struct volume *v = volume_change(a->state, lost);
+    memset(v->secondary, 0, sizeof v->secondary);
+    v->secondary_current = v->syncing = false;
+}
 
 /* The claims move in the command that creates the held volume, so no service can start on an empty one. The old record
  * is kept, so that a returning machine's data is listed as set aside, and is neither mounted nor deleted. */
@@ -22,7 +31,8 @@ enum outcome_code apply_volume_recover(struct apply *a, const Conclave__Log__Vol
         if (!*job->stack) text_set(&job->stack, volume_stack_name(lost));
         item->recovers = lost->number;
         claims_transfer(a->state, lost, state_volume(a->state, item->volume));
-        volume_phase_set(a->state, lost, VOLUME_ASIDE);
+        volume_retire(a, lost, VOLUME_ASIDE);
+        if (volume_side_is_unusable(lost, CHOICE_SECONDARY)) secondary_drop(a, lost);
         volume_recovered_set(a->state, volume_change(a->state, lost), true);
     }
     return OUTCOME_OK;

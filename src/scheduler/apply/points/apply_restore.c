@@ -13,6 +13,7 @@
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/points/rollback_data.h"
 #include "scheduler/state/services/order.h"
+#include "scheduler/state/timeline.h"
 
 /* ---- the beginning ---- */
 
@@ -178,16 +179,22 @@ static void volume_release(struct apply *a, const struct volume_job *job, const 
                            bool failed) {
     const struct volume *found = state_volume(a->state, item->volume);
     bool unused = item->creates && !found->found && !volume_persistent(found) && !volume_replicated(found);
-    if (failed && unused) {
+    /* A reused image stays in the trash until its side is promoted, which requires a later epoch. */
+    bool is_unpromoted = item->creates && found->primary_image && found->epoch == found->chosen && !job->stale;
+    if (failed && is_unpromoted) timeline_add_replicated_removal(a->state, found->mark, 0);
+    if (failed && (unused || is_unpromoted)) {
         claims_drop(a->state, found);
         volume_drop(a->state, found);
         return;
     }
     struct volume *volume = volume_change(a->state, found);
     if (volume->held) writers_resume(a->state, volume, !failed);
-    /* A local directory is replaced atomically. Under restored masters, only the agent knows how far it got. */
-    if (failed && job->committed && !job->stale && volume_on_device(volume)) volume->incomplete = true;
+    /* A local directory and a reused image are installed atomically. Under restored masters, only the agent knows how
+     * far it got. */
+    bool reuses_image = item->creates && state_keeps_replica_images(a->state);
+    if (failed && job->committed && !job->stale && volume_on_device(volume) && !reuses_image) volume->incomplete = true;
     if (!failed) volume->incomplete = false;
+    if (!failed) volume->primary_image = 0;
     if (!failed && item->inherits) {
         volume->inherited_backup = item->inherits;
         volume->inherited_at = a->state->point_last;

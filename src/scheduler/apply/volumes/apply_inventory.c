@@ -74,7 +74,7 @@ static void home_change(struct apply *a, const struct volume *source, const stru
     copy->inherited_backup = source->inherited_backup;
     copy->inherited_at = source->inherited_at;
     claims_transfer(a->state, source, copy);
-    volume_phase_set(a->state, source, VOLUME_MOVED);
+    volume_retire(a, source, VOLUME_MOVED);
     volume_tell(a, source);
 }
 

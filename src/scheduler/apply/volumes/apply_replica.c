@@ -16,6 +16,7 @@ static struct volume *epoch_raise(struct apply *a, const struct volume *found) {
     struct volume *v = volume_change(a->state, found);
     uint64_t first = (uint64_t)a->state->incarnation << EPOCH_BITS;
     v->epoch = (v->epoch > first ? v->epoch : first) + 1;
+    v->unusable = 0;
     volume_tell(a, v);
     return v;
 }
@@ -52,6 +53,7 @@ static void plain_set(struct apply *a, struct volume *v) {
     v->unconfirmed = v->syncing = v->initial_sync = false;
     v->failover_ms = v->verified_ms = v->repair = v->repaired = v->verify_mode = 0;
     v->usable_size = v->converted_bytes = v->growth_wait = 0;
+    v->primary_image = v->secondary_image = v->unusable = 0;
     text_set(&v->repair_error, "");
     memset(v->rolled_back, 0, sizeof v->rolled_back);
     previous_forget(v);
@@ -63,6 +65,18 @@ void replication_supersede(struct apply *a, const struct volume *old, const stru
     volume_tell(a, old);
     plain_set(a, volume_change(a->state, old));
     if (successor->epoch < old->epoch) volume_change(a->state, successor)->epoch = old->epoch;
+}
+
+/* The image has no DRBD metadata, so its side needs a choice to become the source of the first sync. */
+void replication_resume(struct apply *a, const struct volume *found, const struct point *image) {
+    CHECK(!volume_replicated(found) && found->made == VOLUME_UNMADE);
+    struct volume *v = epoch_raise(a, found);
+    volume_stage_set(a->state, v, STAGE_READY, image->replicated_bytes, 0);
+    v->made = VOLUME_MARKED;
+    v->chosen = v->epoch;
+    v->stale_ms = a->state->cluster_ms;
+    v->initial_sync = true;
+    v->primary_image = v->secondary_image = image->id;
 }
 
 static bool is_wanted_replicated(const struct state *state, const struct volume *volume) {
@@ -182,7 +196,7 @@ void sides_swap(struct apply *a, const struct volume *found) {
     volume_home_set(a->state, v, v->secondary);
     memcpy(v->secondary, old, sizeof old);
     v->waits = false;
-    v->chosen = v->failover_ms = 0;
+    v->chosen = v->failover_ms = v->primary_image = 0;
     v->verify = v->verified;
 }
 
@@ -243,16 +257,14 @@ static bool is_responsive(const struct agent *agent) {
     return agent && agent->status == AGENT_ACTIVE && !agent->silent;
 }
 
-static bool is_in_doubt(const struct volume *v) {
-    return v->waits || v->unconfirmed || (uuid_is_set(v->rolled_back) && uuid_same(v->rolled_back, v->home));
-}
-
-static enum outcome_code takeover_check(struct apply *a, const struct volume *found, enum replica_choice choice) {
+static enum outcome_code takeover_check(struct apply *a, const struct volume *found, enum replica_choice choice,
+                                        uint64_t failed_epoch) {
     const uint8_t *side = choice == CHOICE_PREVIOUS ? found->previous : found->secondary;
     if (!volume_on_device(found) || !uuid_is_set(side))
         return apply_refuse(a, "%.60s has no %ssecondary: see conclave volume show", found->name,
                             choice == CHOICE_PREVIOUS ? "previous " : "");
-    if (!is_in_doubt(found) && !*found->trouble && is_responsive(volume_agent(a->state, found)))
+    bool has_failed = failed_epoch == found->epoch || !is_responsive(volume_agent(a->state, found));
+    if (!volume_is_in_doubt(found) && !*found->trouble && !has_failed)
         return apply_refuse(a, "The primary of %.40s on %.40s is healthy: switch over safely with conclave volume move",
                             found->name, found->machine);
     if (state_volume_at(a->state, found->role, found->name, side))
@@ -261,9 +273,11 @@ static enum outcome_code takeover_check(struct apply *a, const struct volume *fo
     return OUTCOME_OK;
 }
 
-enum outcome_code replica_choose(struct apply *a, const struct volume *found, enum replica_choice choice) {
-    if (choice == CHOICE_PRIMARY && !is_in_doubt(found)) return OUTCOME_NO_CHANGE;
-    if (choice != CHOICE_PRIMARY && takeover_check(a, found, choice) != OUTCOME_OK) return OUTCOME_REFUSED;
+enum outcome_code replica_choose(struct apply *a, const struct volume *found, enum replica_choice choice,
+                                 uint64_t failed_epoch) {
+    if (choice == CHOICE_PRIMARY && !volume_is_in_doubt(found)) return OUTCOME_NO_CHANGE;
+    if (choice != CHOICE_PRIMARY && takeover_check(a, found, choice, failed_epoch) != OUTCOME_OK)
+        return OUTCOME_REFUSED;
     if (choice == CHOICE_PREVIOUS) {
         const struct agent *previous = volume_side_agent(a->state, found, choice);
         if (!previous || secondary_set(a, found, previous->number) != OUTCOME_OK)
@@ -276,6 +290,7 @@ enum outcome_code replica_choose(struct apply *a, const struct volume *found, en
     struct volume *v = epoch_raise(a, found);
     stale_set(a, v);
     v->chosen = v->epoch;
+    if (state_keeps_replica_images(a->state)) v->discard_epoch = v->epoch;
     return OUTCOME_OK;
 }
 
@@ -292,6 +307,7 @@ static void view_take(struct apply *a, const struct replica_view *view) {
     previous_forget(v);
     v->generation = view->generation;
     v->epoch = view->epoch;
+    v->primary_image = v->secondary_image = v->unusable = 0;
     v->secondary_current = view->current;
     v->usable_size = v->converted_bytes = v->growth_wait = 0;
     v->initial_sync = false;
@@ -358,8 +374,15 @@ static enum outcome_code rollback_record(struct apply *a, const struct volume *f
     return OUTCOME_OK;
 }
 
+static enum outcome_code unusable_record(struct apply *a, const struct volume *found, uint32_t unusable) {
+    unusable &= 1u << CHOICE_SECONDARY | 1u << CHOICE_PREVIOUS;
+    if (unusable == found->unusable) return OUTCOME_NO_CHANGE;
+    volume_change(a->state, found)->unusable = unusable;
+    return OUTCOME_OK;
+}
+
 static enum outcome_code repair_begin(struct apply *a, const struct volume *found) {
-    if (found->stage != STAGE_READY || is_in_doubt(found))
+    if (found->stage != STAGE_READY || volume_is_in_doubt(found))
         return apply_refuse(a, "Cannot repair %.60s without a working primary: see conclave volume show", found->name);
     for (const struct task *task = NULL; (task = volume_task_after(a->state, found, task));)
         if (task->state == TASK_RUNNING || task->latest_state == TASK_RUNNING)
@@ -427,6 +450,7 @@ static void current_set(const struct apply *a, struct volume *v) {
     v->secondary_current = true;
     v->waits = v->syncing = v->initial_sync = false;
     v->synced_percent = 0;
+    v->primary_image = v->secondary_image = 0;
     previous_forget(v);
 }
 
@@ -452,6 +476,7 @@ enum outcome_code replica_step_take(struct apply *a, const Conclave__Log__Replic
     if (!v || !volume_replicated(v) || !replica_step_is_timely(v, c) || !step_is_possible(v, c->what))
         return OUTCOME_NO_CHANGE;
     if (c->has_rolled_back) return rollback_record(a, v, c->rolled_back);
+    if (c->has_unusable) return unusable_record(a, v, c->unusable);
     if (c->has_repaired) return repair_end(a, v, c);
     if (c->what == REPLICA_STEP(PROGRESS)) return progress_take(a, v, c);
     if (c->what == REPLICA_STEP(SWAP)) return companions_swap(a, v);

@@ -260,7 +260,7 @@ enum outcome_code apply_volume_choose(struct apply *a, const Conclave__Log__Volu
     enum replica_choice choice = c->secondary ? CHOICE_SECONDARY : CHOICE_PRIMARY;
     if (c->previous) choice = CHOICE_PREVIOUS;
     if (choice != CHOICE_PRIMARY || volume_replicated(volume))
-        if (replica_choose(a, volume, choice) == OUTCOME_REFUSED) return OUTCOME_REFUSED;
+        if (replica_choose(a, volume, choice, c->failed_epoch) == OUTCOME_REFUSED) return OUTCOME_REFUSED;
     if (volume->phase == VOLUME_MOVING) return refuse_moving(a, volume); /* there was nothing to choose */
     bool stray = volume->phase == VOLUME_STRAY;
     volume_phase_set(a->state, volume, VOLUME_KEPT);
@@ -271,7 +271,7 @@ enum outcome_code apply_volume_choose(struct apply *a, const Conclave__Log__Volu
     for (const struct volume *v = NULL; !volume_persistent(volume) && (v = family_after(volume->family, v));) {
         if (v == volume || !volume_current(v) || v->holders || volume_persistent(v)) continue;
         claims_drop(a->state, v);
-        volume_phase_set(a->state, v, v->phase == VOLUME_LEFT ? VOLUME_MOVED : VOLUME_ASIDE);
+        volume_retire(a, v, v->phase == VOLUME_LEFT ? VOLUME_MOVED : VOLUME_ASIDE);
     }
     volume_tell(a, volume);
     return OUTCOME_OK;
@@ -314,7 +314,7 @@ enum outcome_code apply_volume_abandon(struct apply *a, const Conclave__Log__Vol
     if (task) return apply_refuse(a, "%.60s is using this volume: stop it first with conclave stop NAME", task->id);
     if (volume_is_path(volume)) return path_forget(a, volume);
     claims_drop(a->state, volume);
-    volume_phase_set(a->state, volume, volume->phase == VOLUME_LEFT ? VOLUME_MOVED : VOLUME_ASIDE);
+    volume_retire(a, volume, volume->phase == VOLUME_LEFT ? VOLUME_MOVED : VOLUME_ASIDE);
     volume_tell(a, volume);
     return OUTCOME_OK;
 }
@@ -337,8 +337,11 @@ enum outcome_code apply_volume_remove(struct apply *a, const Conclave__Log__Volu
     }
     claims_drop(a->state, volume);
     /* A replica that is offline outlives the record. A local volume may still have one from before its conversion. */
-    if (volume->epoch && volume->phase != VOLUME_REMOVING)
-        timeline_add_removal(a->state, volume->mark, volume_replicated(volume) ? EVERY_EPOCH : volume->epoch);
+    bool was_current = volume->phase == VOLUME_KEPT && !volume->incomplete && !volume_is_in_doubt(volume);
+    if (volume_replicated(volume) && volume->phase != VOLUME_REMOVING)
+        timeline_add_replicated_removal(a->state, volume->mark, was_current ? volume->epoch : 0);
+    else if (volume->epoch && volume->phase != VOLUME_REMOVING)
+        timeline_add_removal(a->state, volume->mark, volume->epoch);
     if (abandoned) {
         if (volume_replicated(volume)) volume_tell(a, volume);
         volume_drop(a->state, volume);
@@ -346,7 +349,7 @@ enum outcome_code apply_volume_remove(struct apply *a, const Conclave__Log__Volu
     }
     if (repeated) return OUTCOME_NO_CHANGE;
     if (volume_persistent(volume)) persistent_destroy(a, volume);
-    volume_phase_set(a->state, volume, VOLUME_REMOVING);
+    volume_retire(a, volume, VOLUME_REMOVING);
     volume_tell(a, volume);
     return OUTCOME_OK;
 }

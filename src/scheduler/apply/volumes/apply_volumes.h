@@ -10,6 +10,7 @@
 #define CONCLAVE_SCHEDULER_APPLY_VOLUMES_APPLY_VOLUMES_H
 
 #include "scheduler/apply/apply.h"
+#include "scheduler/state/points/trashed_replicas.h"
 #include "scheduler/state/volumes/volume_change.h"
 
 /* Adds the effect that the volume's agents may need other orders. */
@@ -33,7 +34,10 @@ enum outcome_code replica_step_take(struct apply *a, const Conclave__Log__Replic
 /* Each side takes the role of the other, and the volume's tasks are lost. That completes a move to the secondary. */
 void sides_swap(struct apply *a, const struct volume *volume);
 /* An operator says which side has the data. OUTCOME_NO_CHANGE: that is the primary, as the state has it already. */
-enum outcome_code replica_choose(struct apply *a, const struct volume *volume, enum replica_choice choice);
+enum outcome_code replica_choose(struct apply *a, const struct volume *volume, enum replica_choice choice,
+                                 uint64_t failed_epoch);
+/* Makes a volume that a restore has created replicated, with the trashed image as its primary. */
+void replication_resume(struct apply *a, const struct volume *volume, const struct point *image);
 /* Takes a view that an agent has reported, if it is news. Returns whether it was. */
 bool view_follow(struct apply *a, const Conclave__Log__ReplicaView *message);
 /* The same for an entry of AgentInventory.adopted. */

@@ -37,7 +37,8 @@ static const char *cause_word(const struct point *point) {
                                         [POINT_CAUSE(REMOVAL)] = "removal",
                                         [POINT_CAUSE(CONVERSION)] = "conversion",
                                         [POINT_CAUSE(RESTORE)] = "restore"};
-    /* Only current data has an origin. Other directories may be much older than the time of their removal. */
+    if (point->cause == POINT_CAUSE(REMOVAL) && point->kind == POINT_KIND(REPLACED)) return "choice";
+    /* Only current data has an origin. Any other is restored only on request. */
     if (point->cause == POINT_CAUSE(REMOVAL) && !point->has_origin) return "leftover";
     return words[point->cause < ARRAY_SIZE(words) ? point->cause : 0];
 }

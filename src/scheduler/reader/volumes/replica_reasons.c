@@ -6,6 +6,7 @@
 
 #include "scheduler/reader/misfits.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
+#include "scheduler/state/backups/backups.h"
 #include "scheduler/state/drain.h"
 #include "services/spec/spec_replicas.h"
 
@@ -77,6 +78,30 @@ static void waiting_say(const struct state *state, const struct volume *v, struc
         volume_secondary_machine(state, v), v->name, volume_machine(state, v), volume_secondary_machine(state, v));
 }
 
+static bool may_be_chosen(const struct state *state, const struct volume *v, enum replica_choice side) {
+    const struct agent *agent = volume_side_agent(state, v, side);
+    return agent && !agent_given_up(agent) && !volume_side_is_unusable(v, side);
+}
+
+/* Says how to continue without the primary, with the best data that is left. */
+static void loss_say(const struct state *state, const struct volume *v, struct buf *ret) {
+    if (may_be_chosen(state, v, CHOICE_PREVIOUS))
+        SAY(" If the machine is permanently lost, run conclave volume choose %s %.64s to use the previous "
+            "secondary. All writes made since that secondary was replaced are lost.",
+            v->name, volume_side_agent(state, v, CHOICE_PREVIOUS)->hostname);
+    else if (may_be_chosen(state, v, CHOICE_SECONDARY))
+        SAY(" If the machine is permanently lost, run conclave volume choose %s %.64s to use the stale replica. "
+            "Unreplicated writes will be lost. A replica with an incomplete resync cannot be used.",
+            v->name, volume_secondary_machine(state, v));
+    else if (volume_backup(state, v))
+        SAY(" No other replica can be used. If the machine is permanently lost, run conclave backup restore "
+            "--missing.");
+    else
+        SAY(" If the machine is permanently lost, run conclave volume abandon %s to start with an empty volume, and "
+            "look for older data with conclave volume history.",
+            v->name);
+}
+
 /* ---- a current secondary ---- */
 
 /* Returns whether something keeps the secondary from taking over, and says that. */
@@ -110,7 +135,11 @@ static bool current_say(const struct state *state, const struct volume *v, struc
     if (!is_active(primary)) {
         SAY("The primary's machine %s. ",
             primary && !agent_given_up(primary) ? "is unreachable" : "was marked as gone");
-        if (!hindrance_say(state, v, ret))
+        if (!may_be_chosen(state, v, CHOICE_SECONDARY)) {
+            SAY("The secondary on %.64s is unavailable too, so start either machine.",
+                volume_secondary_machine(state, v));
+            loss_say(state, v, ret);
+        } else if (!hindrance_say(state, v, ret))
             SAY("The secondary on %.64s will be promoted when it loses its connection to the primary. A secondary that "
                 "restarts after disconnecting may be stale and is not promoted. Run conclave volume choose %s %.64s to "
                 "force promotion.",
@@ -175,22 +204,12 @@ static void candidates_say(const struct state *state, const struct volume *v, st
 static bool alone_say(const struct state *state, const struct volume *v, struct buf *ret) {
     const struct agent *primary = volume_agent(state, v);
     const char *secondary = volume_secondary_machine(state, v);
-    if (!is_active(primary)) {
+    if (!is_active(primary) || v->unusable) {
         SAY("The primary's machine %s and the volume has no up-to-date secondary, so copies are waiting for %.64s.",
             primary && !agent_given_up(primary) ? "is unreachable" : "was marked as gone", volume_machine(state, v));
         bool may_return = primary && !agent_given_up(primary);
         if (may_return) SAY(" First " UNREACHABLE_ADVICE ".");
-        const struct agent *previous = volume_side_agent(state, v, CHOICE_PREVIOUS);
-        if (previous && !agent_given_up(previous))
-            SAY(" If the machine is permanently lost, run conclave volume choose %s %.64s to use the previous "
-                "secondary. All writes made since that secondary was replaced are lost.",
-                v->name, previous->hostname);
-        else if (uuid_is_set(v->secondary))
-            SAY(" If the machine is permanently lost, run conclave volume choose %s %.64s to use the stale replica. "
-                "Unreplicated writes will be lost. A replica with an incomplete resync cannot be used.",
-                v->name, secondary);
-        else if (!may_return)
-            SAY(" If the machine is permanently lost, run conclave volume abandon to start with an empty volume.");
+        loss_say(state, v, ret);
     } else if (!uuid_is_set(v->secondary)) {
         SAY("The volume has no secondary, so its data is stored only on %.64s.", primary->hostname);
         if (ret) candidates_say(state, v, ret);
@@ -271,7 +290,7 @@ static bool sides_say(const struct state *state, const struct volume *v, struct 
         (v->unconfirmed ? unconfirmed_say : waiting_say)(state, v, ret);
         return true;
     }
-    if (v->phase == VOLUME_MOVING && is_active(volume_agent(state, v))) return move_say(state, v, ret);
+    if (v->phase == VOLUME_MOVING && is_active(volume_agent(state, v)) && !v->unusable) return move_say(state, v, ret);
     if (v->stage == STAGE_READY) return (volume_secondary_is_current(v) ? current_say : alone_say)(state, v, ret);
     SAY("The volume is being converted to a %s volume. The service will start after %.64s has copied the files %s the "
         "replicated device.",

@@ -10,6 +10,7 @@
 #include "scheduler/state/drain.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/points/protections.h"
+#include "scheduler/state/points/trashed_replicas.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/services/stacks.h"
 #include "scheduler/state/volumes/activities.h"
@@ -181,6 +182,9 @@ static bool creation_check(const struct state *state, const struct data_plan *pl
     const struct volume *rival = state_volume_at(state, role, item.name, agent->uuid);
     uint32_t created = 1;
     if (!rival) rival = volume_standing_by(state, role, item.name, agent);
+    if (rival && rival == item.lost && volume_side_is_unusable(rival, CHOICE_SECONDARY) &&
+        !uuid_same(rival->home, agent->uuid))
+        rival = NULL; /* the recovery drops that replica */
     if (!rival) rival = volume_arriving_at(state, role, item.name, agent);
     if (rival && rival->phase == VOLUME_REMOVING)
         return data_obstacle_set(ret, "pending", "volume %.100s is still being removed: try again", item.name);
@@ -191,7 +195,7 @@ static bool creation_check(const struct state *state, const struct data_plan *pl
             agent->hostname, item.name);
     for (uint32_t i = 0; i < plan->count; i++)
         created += !plan->items[i].volume;
-    if (!item.replaces_lost && quota_volumes_full(state, role, created))
+    if (!item.lost && quota_volumes_full(state, role, created))
         return data_obstacle_set(
             ret, "limit",
             "role %.100s has reached its limit on volumes: remove some, or raise it with conclave role set", role);
@@ -255,6 +259,8 @@ static const struct agent *home_choose(const struct state *state, const struct d
     const struct agent *home = unwritten_file_agent(state, item.point->role, item.name);
     if (!home) home = companion_agent(state, plan, item.point);
     if (home) return home;
+    /* The machine that has the image needs no space for it. */
+    if (point_is_trashed_replica(item.point)) return point_agent(state, item.point);
     return point_is_backup(item.point) ? backup_home(state, item) : moved_point_home(state, item);
 }
 

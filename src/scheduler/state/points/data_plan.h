@@ -18,8 +18,8 @@ struct data_item {
     const struct point *point;
     const struct volume *volume; /* NULL: a local volume is created */
     const char *name;
-    const struct agent *home; /* of that new volume; data_plan_add chooses it, unless it is set for a backup */
-    bool replaces_lost;       /* the new volume takes the place of a lost one in the limits of its role */
+    const struct agent *home;  /* of that new volume; data_plan_add chooses it, unless it is set for a backup */
+    const struct volume *lost; /* whose place the new volume takes in the limits of its role; or NULL */
 };
 
 struct skipped_data { /* what a rollback does not restore, because of the machine that stores it */

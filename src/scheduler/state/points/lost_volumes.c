@@ -33,8 +33,8 @@ static const struct agent *live_data_agent(const struct state *state, const stru
     const struct agent *secondary = volume_side_agent(state, volume, CHOICE_SECONDARY);
     const struct agent *previous = volume_side_agent(state, volume, CHOICE_PREVIOUS);
     if (is_live(preview, volume_agent(state, volume))) return volume_agent(state, volume);
-    if (is_live(preview, secondary)) return secondary;
-    if (is_live(preview, previous)) return previous;
+    if (is_live(preview, secondary) && !volume_side_is_unusable(volume, CHOICE_SECONDARY)) return secondary;
+    if (is_live(preview, previous) && !volume_side_is_unusable(volume, CHOICE_PREVIOUS)) return previous;
     for (const struct volume *other = NULL; (other = family_after(volume->family, other));)
         if (may_be_successor(other, volume) && is_live(preview, volume_agent(state, other)))
             return volume_agent(state, other);
@@ -50,6 +50,7 @@ static bool loss_check(const struct state *state, const struct loss_preview *pre
             "%.64s still has data of this volume: run conclave volume choose %.100s --machine %.64s%s",
             holder->hostname, v->name, holder->hostname,
             volume_replicated(v) ? "" : ", or delete that data with conclave volume rm to use the backup");
+    if (preview && v->phase == VOLUME_MOVING) return true; /* The move ends when the machine is given up. */
     if (v->phase != VOLUME_KEPT || volume_blockers(v, VOLUME_TO_RECOVER))
         return data_obstacle_set(ret, "blocked", "the volume is in state %s: see conclave volume show %.100s",
                                  v->restore_job ? "restoring" : volume_state_name(v), v->name);
@@ -89,7 +90,7 @@ bool data_plan_of_recovery(const struct state *state, const Conclave__Log__Volum
         if (!backup) return false;
         if (backup->id != c->points[i] || strcmp(backup->role, role) != 0)
             return data_obstacle_set(obstacle, "pending", "the backups of %.100s have changed: try again", lost->name);
-        const struct data_item item = {.point = backup, .name = lost->name, .home = home, .replaces_lost = true};
+        const struct data_item item = {.point = backup, .name = lost->name, .home = home, .lost = lost};
         if (!data_plan_add(state, ret, item, obstacle)) return false;
     }
     return volume_job_limit_check(state, role, obstacle);

@@ -19,6 +19,7 @@
 #define REPLICA_ADOPT_LEVEL  5  /* replicas are adopted after a rollback of the masters */
 #define REPLICA_SIZES_LEVEL  5  /* the log has usable sizes, and the progress of growth and conversions */
 #define REPLICA_GROUP_LEVEL  5  /* a current secondary moves to those of the volumes that are mounted with it */
+#define REPLICA_IMAGES_LEVEL 6  /* both replicas go to the trash, and a choice keeps the replica that it discards */
 #define EPOCH_BITS           32 /* below those of the incarnation */
 #define STATE_REPLICATED_MAX 1000
 #define REPLICA_UNHEARD_MS   2000   /* beyond the end of its link: then a primary's agent counts as dead */
@@ -55,6 +56,17 @@ enum replica_choice { CHOICE_PRIMARY, CHOICE_SECONDARY, CHOICE_PREVIOUS };
 
 static inline bool state_cares_for_replicas(const struct state *state) {
     return state_config(state)->level >= REPLICA_CARE_LEVEL;
+}
+static inline bool state_keeps_replica_images(const struct state *state) {
+    return state_config(state)->level >= REPLICA_IMAGES_LEVEL;
+}
+/* Whether the leader has logged that this replica cannot replace the primary, whose machine is dead. */
+static inline bool volume_side_is_unusable(const struct volume *volume, enum replica_choice side) {
+    return (volume->unusable >> side & 1) != 0;
+}
+/* Whether the primary may lack writes that the secondary has. */
+static inline bool volume_is_in_doubt(const struct volume *v) {
+    return v->waits || v->unconfirmed || (uuid_is_set(v->rolled_back) && uuid_same(v->rolled_back, v->home));
 }
 /* A SWAP that names the secondary's agent changes no role yet. It begins a move to it (planner/failback.h). */
 static inline bool replica_step_fails_back(const struct state *state, const Conclave__Log__ReplicaStep *step) {

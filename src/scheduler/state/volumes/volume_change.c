@@ -170,6 +170,7 @@ void volume_phase_set(struct state *state, const struct volume *found, enum volu
     volume_count(state, volume, 1);
     CHECK(volume_current(volume) || volume->claim_count == 0);
     if (volume_current(volume)) volume_recovered_set(state, volume, false);
+    if (volume_current(volume)) volume->retired_wall_ms = 0;
     if (phase != VOLUME_REMOVING && !resources_empty(&volume->wiped)) { /* nobody wipes it any more */
         const struct agent *home = volume_agent(state, volume);
         resources_done(&volume->wiped);
@@ -180,6 +181,13 @@ void volume_phase_set(struct state *state, const struct volume *found, enum volu
     memset(volume->target, 0, sizeof volume->target);
     volume->copied = 0;
     volume->arrived = false;
+}
+
+/* A directory that a move has sealed was outdated long before the masters learn of that. */
+void volume_retire(struct apply *a, const struct volume *volume, enum volume_phase phase) {
+    if (state_keeps_replica_images(a->state) && volume->phase <= VOLUME_MOVING)
+        volume_change(a->state, volume)->retired_wall_ms = a->wall_ms;
+    volume_phase_set(a->state, volume, phase);
 }
 
 bool volume_drop_from_stock(struct state *state, const struct volume *found) {

@@ -16,6 +16,8 @@ void claim_join(struct state *state, struct claim *claim);
 struct volume *volume_add(struct apply *a, const char *role, const char *name, const struct agent *agent);
 /* The same for an agent that the cluster need not know. */
 struct volume *volume_add_at(struct apply *a, const char *role, const char *name, const uint8_t home[16]);
+/* Sets a phase in which the volume is not current, and records when it stopped being so. */
+void volume_retire(struct apply *a, const struct volume *volume, enum volume_phase phase);
 /* These two change a record that is touched. There is no other volume of that name at the new home. */
 void volume_stage_set(struct state *state, struct volume *volume, enum replica_stage stage, uint64_t size,
                       uint64_t growth);

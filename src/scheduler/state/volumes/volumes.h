@@ -141,6 +141,11 @@ struct volume_list { /* the volumes of a family, or those of a home; oldest firs
     X(977, staged_backup, U64) /* ID of that backup while it is staged, or 0 */                                        \
     X(978, cache, FLAG) /* a service has declared its name as a cache; kept only while there is a backup target */     \
     X(1430, follows_drain, FLAG)   /* a rollback has restored it on a drained machine, so that drain moves it */       \
+    X(1530, retired_wall_ms, U64)  /* when it stopped being the current volume of its name; 0: unknown */              \
+    X(1531, discard_epoch, U64)    /* of the last choice of an operator, which discarded the other replica's data */   \
+    X(1532, unusable, U32)         /* as in ReplicaStep; every new epoch clears it */                                  \
+    X(1533, primary_image, U64)    /* ID of the trashed image that the primary takes over, until it serves; or 0 */    \
+    X(1534, secondary_image, U64)  /* likewise, until a secondary is current */                                        \
     X(1500, inherited_backup, U64) /* ID of a backup of its data from before a restore (backup_lineage.h), or 0 */     \
     X(1501, inherited_at, U64)     /* the number of the newest restore point at that time */
 

@@ -1,0 +1,166 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The trash, its undo and `volume choose` keep the newest data of a replicated volume, on real DRBD."""
+
+import re
+import time
+
+from replica_site import SERVICE, VOLUME, ReplicaSite, until
+from stage import say
+from testbed import ANY
+
+
+def image_inodes(machine):
+    return machine.run(f"find {machine.work_dir}/replicas -name image -printf '%i\\n'").split()
+
+
+def choose(site, machine):
+    """Repeats the command until it is accepted. Returns its output, and the seconds that this has taken."""
+    begun = time.monotonic()
+
+    def attempt():
+        done = site.cli("volume", "choose", VOLUME, machine.name, status=ANY)
+        return done.returncode == 0 and done.stdout + done.stderr
+
+    text = until("the choice is accepted", attempt)
+    say(f"after {time.monotonic() - begun:.1f} s: {text}")
+    return text, time.monotonic() - begun
+
+
+def test_an_old_primary_that_returns_is_not_the_newest_data(tmp_path):
+    with ReplicaSite(tmp_path / "c", machines=2) as site:
+        site.deploy()
+        first, second = site.sides()
+        site.write(29)
+        first.power_cut()
+        lost_ms = time.time() * 1000
+        site.await_copy(second)
+        site.write(82)
+        site.remove()
+        site.do("stack", "rollback", "app")
+        assert site.rows() == 82
+        site.do("volume", "snapshot", VOLUME)
+        for point in site.points():  # A release that copies the image keeps it until it expires or is evicted.
+            if point["cause"] == "removal":
+                site.cli("volume", "rm", "--purge", VOLUME, "--point", point["id"])
+
+        first.power_on()
+        [old] = until(
+            "the old replica is in the trash",
+            lambda: [one for one in site.points() if one["kind"] == "trash" and one["machine"] == first.name],
+        )
+        site.sides()
+        site.do("volume", "restore", VOLUME)
+        assert site.rows() == 82
+        assert old["cause"] == "leftover"
+        assert lost_ms - 20000 < old["created_wall_ms"] < lost_ms + 1000
+        site.do("volume", "restore", VOLUME, "--from", old["id"])
+        assert site.rows() == 29
+
+
+def test_a_choice_is_accepted_when_no_failover_can_come(tmp_path):
+    with ReplicaSite(tmp_path / "c", machines=2) as site:
+        site.deploy()
+        first, second = site.sides()
+        site.write(10)
+        site.lan.cut(first.name, second.name)
+        site.await_state("stale")
+        site.write(20)
+        site.do("volume", "snapshot", VOLUME)
+        assert "is healthy" in site.do("volume", "choose", VOLUME, second.name, status=1)
+        first.power_cut()
+        _, seconds = choose(site, second)
+        assert seconds < 15
+        site.await_copy(second)
+        assert site.rows() == 10
+
+
+def test_the_writes_that_a_choice_discards_become_a_restore_point(tmp_path):
+    with ReplicaSite(tmp_path / "c", disk_mb=1024) as site:
+        site.deploy("300M")
+        first, second = site.sides()
+        third = site.third(first, second)
+        site.fill(20)
+        site.write(29)
+        with site.lan.slow(third.name, "1mbit"):
+            begun_ms = time.time() * 1000
+            drain = site.do("agent", "drain", second.name, "--move-volumes")
+            until("the secondary is moved", lambda: site.volume().get("previous") == second.name)
+            site.await_state("syncing")
+            site.write(82)
+            first.run("fallocate -l 550M $(dirname " + first.work_dir + ")/other; sync")
+            first.power_cut()
+            lost_ms = time.time() * 1000
+            site.cli("agent", "undrain", second.name)
+            text, _ = choose(site, second)
+        site.await_copy(second)
+        assert site.rows() == 29
+
+        # The old primary has no space for a second image, so the volume stays without a secondary.
+        third.power_cut()
+        first.power_on()
+        until("the old primary has made a restore point", lambda: site.points() or site.volume()["current"])
+        [point] = site.points()
+        assert (point["kind"], point["cause"], point["machine"]) == ("replaced", "choice", first.name)
+        assert begun_ms < point["created_wall_ms"] < lost_ms + 1000
+        until("the lack of space is reported", lambda: "not enough free space" in site.volume()["reason"])
+        assert [one["id"] for one in site.points()] == [point["id"]]
+        assert re.search(r"only one current copy .* takes about \d", drain)
+        assert re.search(rf"writes to {VOLUME} since \S+Z \(.* ago\) are lost", text)
+
+        first.run("rm $(dirname " + first.work_dir + ")/other")
+        assert site.sides() == (second, first)
+        site.do("volume", "restore", VOLUME, status=1)
+        site.do("volume", "verify", VOLUME)
+        site.do("volume", "restore", VOLUME, "--from", point["id"])
+        assert site.rows() == 82
+
+
+def test_the_undo_of_a_large_volume_reuses_both_images(tmp_path):
+    with ReplicaSite(tmp_path / "c", disk_mb=512) as site:
+        site.deploy("200M")
+        primary, secondary = site.sides()
+        site.fill(170)
+        site.write(82)
+        checksum = site.shell(SERVICE, "cksum /mnt/ballast").stdout
+        inodes = image_inodes(primary), image_inodes(secondary)
+        site.remove()
+        trashed = [one for one in site.points() if one["cause"] == "removal"]
+        site.do("stack", "rollback", "app")
+        assert site.rows() == 82
+        assert site.sides() == (primary, secondary)
+        assert (image_inodes(primary), image_inodes(secondary)) == inodes
+        assert [[mirror["machine"] for mirror in one["mirrors"]] for one in trashed] == [[secondary.name]]
+        until("the trash is empty", lambda: not [one for one in site.points() if one["cause"] == "removal"])
+        site.do("volume", "verify", VOLUME)
+
+        # The secondary's image is enough.
+        site.write(90)
+        site.remove()
+        primary.power_cut()
+        site.cli("agent", "gone", primary.name, "--force")
+        site.do("stack", "rollback", "app")
+        site.await_copy(secondary)
+        assert (site.rows(), site.shell(SERVICE, "cksum /mnt/ballast").stdout) == (90, checksum)
+
+        _, third = site.sides()
+        site.remove()
+        assert image_inodes(secondary) and image_inodes(third)
+        site.do("volume", "rm", "--purge", VOLUME, status=ANY)
+        until("the purge has deleted both images", lambda: not image_inodes(secondary) + image_inodes(third))
+
+
+def test_a_stale_secondary_is_not_used_for_an_undo(tmp_path):
+    with ReplicaSite(tmp_path / "c", machines=2) as site:
+        site.deploy()
+        primary, secondary = site.sides()
+        site.write(29)
+        secondary.power_cut()
+        site.await_state("stale")
+        site.write(82)
+        site.remove()
+        secondary.power_on()
+        leftover = site.await_point("leftover")
+        assert leftover["created_wall_ms"] < site.await_point("removal")["created_wall_ms"]
+        site.do("stack", "rollback", "app")
+        assert site.sides() == (primary, secondary)
+        assert site.rows() == 82
