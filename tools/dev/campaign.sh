@@ -8,7 +8,7 @@ case ${1:-} in
 product | against) script=$1/main.py ;;
 product-mutants) script=product/mutants.py program=conclave_mutant ;;
 snapshots) script=snapshots/consistency.py ;;
-restore-points | backups | log-repair) script=${1//-/_}.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;;
+restore-points | replica-losses | backups | log-repair) script=${1//-/_}.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;;
 resends) script=test_every_lost_response.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;; # It takes pytest's options.
 deployment-kills) script=test_deployment_kills.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;;
 *) script=campaign.py python=(python3 -B) arguments=("$@") ;;

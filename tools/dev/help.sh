@@ -57,6 +57,8 @@ Fault injection and fuzzing:
   ./dev campaign against REV  run the same seeds on a release and on this tree, and compare them (resumable; see --help)
   ./dev campaign restore-points
                               interrupt a snapshot, a restore and a removal at every step (resumable; see --help)
+  ./dev campaign replica-losses
+                              lose two machines in each phase of a replicated volume's life (resumable; see --help)
   ./dev campaign log-repair   damage the logs of stopped masters, and interrupt their repair (resumable; see --help)
   ./dev campaign backups      interrupt a backup, a prune and a restore at every step (resumable; see --help)
   ./dev campaign snapshots    check snapshots of databases under writes, on ext4 and XFS (resumable; see --help)
@@ -79,6 +81,7 @@ Fault injection and fuzzing:
                                 reshape           growth without the secondary, its move, and a slow conversion
                                 undo              snapshots, restores and the trash, with failovers
                                 mirrors           restore points that outlive the machine of the primary
+                                only_copy         returning replicas, volume choose, and the undo of a large volume
                                 backup            restoring a replicated volume from an off-site backup
                                 stored_replicas   replicas and restore points that a release has written
                                 slow_link         commit latency during a resync at 100 Mbit/s
