@@ -661,6 +661,7 @@ static void a_half_synced_secondary_is_not_live_data(void **unused) {
     serve(ROWS("64M"));
     assert_int_equal(volume("rows")->unusable, 0);
     kill_machine(primary_of("rows"));
+    assert_true(volume_side_is_unusable(volume("rows"), CHOICE_PRIMARY));
     APPLY(agent_gone, .agent_id = agent(dead)->id);
     assert_true(volume_side_is_unusable(volume("rows"), CHOICE_SECONDARY));
     assert_null(lost_volume_backup(rig.w.state, NULL, volume("rows"), &obstacle));

@@ -281,7 +281,8 @@ static struct sizes sizes_of(const struct volume_status *vs, const struct replic
 }
 
 /* Apply and the readers see no reports. They need this to let a backup replace a volume, and to give the right advice.
- * A replica whose agent is not connected keeps its last judgment. */
+ * The primary counts as unusable when it is dead and cannot fail over. Another replica whose agent is not connected
+ * keeps its last judgment. */
 static bool unusable_plan(const struct volume_status *vs, struct replica_plan *ret) {
     uint32_t unusable = 0;
     if (!state_keeps_replica_images(vs->state) || !volume_on_device(vs->v)) return false;
@@ -291,6 +292,7 @@ static bool unusable_plan(const struct volume_status *vs, struct replica_plan *r
         if (condition.is_reported ? condition.fault != NULL : volume_side_is_unusable(vs->v, side))
             unusable |= 1u << side;
     }
+    if (is_dead && !volume_can_fail_over(vs)) unusable |= 1u << CHOICE_PRIMARY;
     if (unusable == vs->v->unusable) return false;
     (void)plan(vs, REPLICA_STEP(PROGRESS), NULL, ret);
     ret->step.has_unusable = true;

@@ -375,7 +375,7 @@ static enum outcome_code rollback_record(struct apply *a, const struct volume *f
 }
 
 static enum outcome_code unusable_record(struct apply *a, const struct volume *found, uint32_t unusable) {
-    unusable &= 1u << CHOICE_SECONDARY | 1u << CHOICE_PREVIOUS;
+    unusable &= 1u << CHOICE_PRIMARY | 1u << CHOICE_SECONDARY | 1u << CHOICE_PREVIOUS;
     if (unusable == found->unusable) return OUTCOME_NO_CHANGE;
     volume_change(a->state, found)->unusable = unusable;
     return OUTCOME_OK;

@@ -132,7 +132,7 @@ static bool hindrance_say(const struct state *state, const struct volume *v, str
 
 static bool current_say(const struct state *state, const struct volume *v, struct buf *ret) {
     const struct agent *primary = volume_agent(state, v);
-    if (!is_active(primary)) {
+    if (!is_active(primary) || v->unusable) {
         SAY("The primary's machine %s. ",
             primary && !agent_given_up(primary) ? "is unreachable" : "was marked as gone");
         if (!may_be_chosen(state, v, CHOICE_SECONDARY)) {
