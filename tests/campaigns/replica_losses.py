@@ -31,7 +31,7 @@ BACKUP_ROWS, OLD_ROWS, NEW_ROWS = 10, 20, 30
 RECOVERY_S = 240
 SLOW = "1mbit"
 COMMAND = re.compile(
-    rf"run:? conclave (volume choose {VOLUME} h\d|volume restore {VOLUME}(?: --from \w+)?|backup restore --missing"
+    rf"[Rr]un:? conclave (volume choose {VOLUME} h\d|volume restore {VOLUME}(?: --from \w+)?|backup restore --missing"
     rf"|volume abandon {VOLUME}|stack rollback app|agent gone h\d)"
 )
 
