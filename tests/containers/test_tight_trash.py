@@ -115,6 +115,18 @@ def test_a_crash_keeps_the_trash_but_a_reported_lack_of_space_deletes_it(bed):
     until("the trash has yielded", lambda: free_mb(bed) > VOLUME_MB)
 
 
+@pytest.mark.parametrize("bed", ["fits"], indirect=True)
+def test_a_reload_that_fits_and_its_snapshot_keep_the_trash(bed):
+    up(bed, "fits", ONLY_A1)
+    load(bed, "fits", "first", 55)
+    remove(bed, "fits")
+    up(bed, "fits", ONLY_A1)
+    load(bed, "fits", "second", 55)
+    bed.cli("volume", "snapshot", "fits_rows")
+    bed.cli("restart", "fits-db")
+    assert sorted(row["cause"] for row in points(bed, "fits")) == ["manual", "removal"]
+
+
 @pytest.mark.parametrize("bed", ["grows"], indirect=True)
 def test_a_manual_snapshot_moves_before_a_growing_volume_displaces_it(bed):
     up_on_small_disk(bed, "grows", ANYWHERE)

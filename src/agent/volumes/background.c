@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "agent/common/disk_usage.h"
@@ -17,6 +18,7 @@
 
 #define MEASURE_MS      3000 /* between two measurements of a volume, at least */
 #define SLICE_US        100000
+#define GLANCE_US       2000
 #define SLICE_MAX_US    1000000 /* A longer one was stopped, and must not put off the next for hours. */
 #define PAUSE_FACTOR    25      /* measuring pauses so many times as long as it has worked */
 #define DELETE_AGAIN_MS 60000
@@ -109,6 +111,20 @@ static void measure(struct background *c) {
     if (c->measures || !c->owner->reporting || clock_mono_us() < c->pause_until_us) return;
     if (!c->walk) walk_begin(c);
     c->measures = c->walk && uv_queue_work(c->owner->options.loop, &c->measuring, slice_measure, on_slice_done) == 0;
+}
+
+static bool walk_continues(void *ctx) {
+    return clock_mono_us() < *(const uint64_t *)ctx;
+}
+
+uint64_t volume_bytes_now(const struct volume *volume) {
+    struct disk_walk *walk = disk_walk_new(volume->place.work_fd, volume->place.directory, 0);
+    uint64_t end_us = clock_mono_us() + GLANCE_US;
+    if (!walk) return 0;
+    const bool is_whole = disk_walk_run(walk, walk_continues, &end_us);
+    const uint64_t bytes = disk_walk_bytes(walk);
+    disk_walk_free(walk);
+    return is_whole || !volume->measured ? bytes : MAX(bytes, volume->bytes);
 }
 
 /* ---- deleting ---- */

@@ -89,6 +89,10 @@ static void entry_discard(void *ctx) {
     points_unstage(m->volume, m->point);
 }
 
+bool mirrors_are_fetching(const struct mirrors *m) {
+    return m->point != 0;
+}
+
 void mirrors_stop(struct mirrors *m) {
     if (!m->point) return;
     if (m->copier) copier_stop(m->copier);

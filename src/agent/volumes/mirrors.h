@@ -13,6 +13,7 @@ void mirrors_free(struct mirrors *m);
 /* Follows the current orders, and starts the next transfer. Call it whenever the orders have changed. */
 void mirrors_run(struct mirrors *m);
 void mirrors_stop(struct mirrors *m);
+bool mirrors_are_fetching(const struct mirrors *m);
 /* Returns why the last attempt for the order has failed, or why none can start; or NULL. */
 const char *mirrors_error(const struct mirrors *m, const Conclave__PointLink__MirrorOrder *order);
 

@@ -16,6 +16,7 @@
 
 #define PROTECTION_MS (UINT64_C(24) * 3600 * 1000)
 #define NAMED_MAX     2 /* in an error message, which has little room */
+#define REMEASURE_MS  20
 #define GROWTH_MIN    (1u << 20)
 #define INODES_FULL   64
 #define SPARE_SHARE   4 /* Spares take at most this part of the space that would be free without them. */
@@ -58,12 +59,21 @@ static bool is_being_captured(const struct volumes *v, const Conclave__Points__P
     return false;
 }
 
-/* Returns the role of the volume that has grown most recently, or "". */
-static const char *growing_role(const struct volumes *v) {
-    const struct volume *fastest = NULL;
-    for (size_t i = 0; i < v->n; i++)
-        if (v->table[i]->growth > (fastest ? fastest->growth : GROWTH_MIN)) fastest = v->table[i];
-    return fastest ? fastest->role : "";
+/* Finds the role of the volume that has grown most recently. The background measurement misses a fast writer, so an
+ * eviction `remeasures` as many volumes as time allows. */
+static void growing_role_update(const struct volumes *v, bool remeasures) {
+    const uint64_t end_ms = clock_mono_ms() + REMEASURE_MS;
+    const char *role = "";
+    uint64_t most = GROWTH_MIN;
+    for (size_t i = 0; i < v->n; i++) {
+        const struct volume *volume = v->table[i];
+        const uint64_t bytes = remeasures && volume->writers && clock_mono_ms() < end_ms ? volume_bytes_now(volume) : 0;
+        const uint64_t growth = volume->growth + bytes - MIN(bytes, volume->bytes);
+        if (growth <= most) continue;
+        most = growth;
+        role = volume->role;
+    }
+    (void)snprintf(v->points->growing_role, sizeof v->points->growing_role, "%s", role);
 }
 
 /* Tasks that write do not ask for space, so their shortage is blamed on the role whose volume is growing. */
@@ -172,6 +182,7 @@ static bool victim_evict(struct volumes *v, struct stored_point *point) {
 }
 
 static bool evict(struct volumes *v, const struct point_demand *demand) {
+    if (demand->emergency || demand->of_writes) growing_role_update(v, true);
     return victim_evict(v, victim_find(v, demand, true));
 }
 
@@ -244,7 +255,7 @@ static void spares_trim(struct volumes *v) {
 
 void point_eviction_run(struct volumes *v) {
     char notice[DISK_NOTICE_BYTES] = "";
-    (void)snprintf(v->points->growing_role, sizeof v->points->growing_role, "%s", growing_role(v));
+    growing_role_update(v, false);
     (void)victim_evict(v, victim_find(v, &(struct point_demand){.emergency = true}, false));
     spares_trim(v);
     notice_write(v, notice);

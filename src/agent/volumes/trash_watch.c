@@ -10,10 +10,10 @@
 #include <unistd.h>
 
 #include "agent/common/disk_room.h"
-#include "agent/common/disk_usage.h"
 #include "agent/common/freezer.h"
 #include "agent/store/task_dir.h"
 #include "agent/volumes/disk/directories.h"
+#include "agent/volumes/mirrors.h"
 #include "agent/volumes/point_space.h"
 #include "agent/volumes/writers.h"
 #include "base/clock.h"
@@ -23,7 +23,6 @@
 #define LOOKAHEAD_MS  2000 /* for a deletion to overtake the writer */
 #define FREEZE_MS     250
 #define LEAD_BYTES    (256u << 20)
-#define WALK_US       2000 /* Beyond that, the last complete measurement counts. */
 #define DECISION_MS   1500 /* for the leader to order a move */
 #define MOVE_WAIT_MS  10000
 #define OUTPUT_BYTES  8192 /* at the end of each stream */
@@ -85,26 +84,14 @@ void trash_watch_output(struct volume *volume, const struct instance *writer) {
 
 /* ---- growth ---- */
 
-static bool walk_continues(void *ctx) {
-    return clock_mono_us() < *(const uint64_t *)ctx;
-}
-
-static uint64_t volume_bytes_now(const struct volume *volume) {
-    struct disk_walk *walk = disk_walk_new(volume->place.work_fd, volume->place.directory, 0);
-    uint64_t end_us = clock_mono_us() + WALK_US;
-    if (!walk) return 0;
-    const bool is_whole = disk_walk_run(walk, walk_continues, &end_us);
-    const uint64_t bytes = disk_walk_bytes(walk);
-    disk_walk_free(walk);
-    return is_whole || !volume->measured ? bytes : MAX(bytes, volume->bytes);
-}
-
 static void writers_freeze(const struct volume *volume, bool frozen) {
     for (const struct instance *task = NULL; (task = claims_next_writer(volume, task));)
         if (claim_pause(task)->group) (void)freezer_set(claim_pause(task)->group, frozen);
 }
 
-static bool any_is_captured(const struct volumes *v) {
+/* Snapshots, restores and mirrors have checked their space beforehand, and must never cost the trash. */
+static bool is_copying(const struct volumes *v) {
+    if (!queue_empty(&v->points->restores) || mirrors_are_fetching(v->points->mirrors)) return true;
     for (size_t i = 0; i < v->n; i++)
         if (v->table[i]->capturing) return true;
     return false;
@@ -115,7 +102,7 @@ static bool any_is_captured(const struct volumes *v) {
 static void predecessor_evict(struct volume *volume, struct stored_point *point, uint64_t free_bytes, bool is_urgent) {
     const uint64_t wanted = free_bytes + MIN(point->metadata->own_bytes / 2, LEAD_BYTES);
     const uint64_t end_ms = clock_mono_ms() + FREEZE_MS;
-    const bool freezes = is_urgent && !any_is_captured(volume->owner) && point_may_be_evicted(volume->owner, point);
+    const bool freezes = is_urgent && point_may_be_evicted(volume->owner, point);
     if (freezes) writers_freeze(volume, true);
     const bool is_deleting = point_evict(volume->owner, point);
     while (freezes && is_deleting && disk_room_of(volume->place.work_fd).bytes < wanted && clock_mono_ms() < end_ms)
@@ -123,24 +110,32 @@ static void predecessor_evict(struct volume *volume, struct stored_point *point,
     if (freezes) writers_freeze(volume, false);
 }
 
+/* The volume itself must be growing, and have taken half of the space. If it would fit at its predecessor's size, it
+ * probably ends there. */
+static bool grows_into(const struct volume *volume, const struct stored_point *point, struct disk_room room) {
+    const uint64_t bytes = volume_bytes_now(volume), final_bytes = point->metadata->own_bytes;
+    const bool is_growing = bytes > volume->bytes + volume->bytes / 100 || volume->growth > room.bytes;
+    const bool would_fit = bytes <= final_bytes && final_bytes + room.reserve <= bytes + room.bytes;
+    return is_growing && bytes >= room.bytes && !would_fit;
+}
+
 static void on_timer(uv_timer_t *timer);
 
-/* The volume must have taken half of the space itself, so that the writes of other roles delete nothing early. */
 static void look(struct trash_watch *w, bool reads_output) {
     const struct volumes *v = w->owner;
     const struct disk_room room = disk_room_of(v->options.store->work_fd);
     const uint64_t now_ms = clock_mono_ms(), written = w->sampled_bytes - MIN(w->sampled_bytes, room.bytes);
     const uint64_t expected = written / MAX(now_ms - w->sampled_ms, 1) * LOOKAHEAD_MS;
-    const bool is_filling = written && room.bytes < 2 * room.reserve + expected;
+    const bool is_filling = written && !is_copying(v) && room.bytes < 2 * room.reserve + expected;
     bool is_watched = false;
     w->sampled_ms = now_ms;
-    w->sampled_bytes = room.bytes;
+    w->sampled_bytes = is_copying(v) ? 0 : room.bytes;
     for (size_t i = 0; i < v->n; i++) {
         struct volume *volume = v->table[i];
         struct stored_point *point = volume->writers ? predecessor_find(volume) : NULL;
         if (!point) continue;
         is_watched = true;
-        if (is_filling && volume_bytes_now(volume) >= room.bytes)
+        if (is_filling && grows_into(volume, point, room))
             predecessor_evict(volume, point, room.bytes, room.bytes < expected);
         for (const struct instance *task = NULL; reads_output && (task = claims_next_writer(volume, task));)
             trash_watch_output(volume, task);

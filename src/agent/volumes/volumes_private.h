@@ -191,5 +191,7 @@ void background_run(struct background *c);
 /* Deletes the discarded directories, even if an earlier attempt has just failed. */
 void background_delete_now(struct background *c);
 bool background_is_deleting(const struct background *c);
+/* Measures the volume now if that takes only a moment. Otherwise, the last complete measurement counts. */
+uint64_t volume_bytes_now(const struct volume *volume);
 
 #endif

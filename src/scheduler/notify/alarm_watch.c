@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "scheduler/notify/subject.h"
 #include "scheduler/state/incidents/history.h"
 #include "wire/health/alarm_levels.h"
@@ -130,6 +131,15 @@ void alarm_watch_tick(struct alarm_watch *w, uint64_t now_ms) {
     w->sources.poll(w->sources.ctx, on_polled, w);
 }
 
+/* These warnings leave the cluster healthy, but the data's owner must learn of them before it is needed. */
+static bool threatens_data(const char *code) {
+    static const char *const codes[] = {"RESTORE_POINT_EVICTED", "RESTORE_POINT_NOT_MIRRORED", "VOLUME_BACKUP_SLOW",
+                                        "VOLUME_BACKUP_SPACE", "VOLUME_SHRANK"};
+    for (size_t i = 0; i < ARRAY_SIZE(codes); i++)
+        if (!strcmp(code, codes[i])) return true;
+    return false;
+}
+
 static bool is_first_of_code(const struct alarms *alarms, const struct alarm *alarm) {
     for (const struct alarm *a = alarms->items; a < alarm; a++)
         if (!strcmp(a->code, alarm->code)) return false;
@@ -145,7 +155,8 @@ void alarm_watch_list(const struct alarm_watch *w, struct buf *problems) {
     for (const struct alarm *a = alarms.items; a < alarms.items + alarms.n; a++) {
         bool of_cluster = a->of_cluster || a->subject || !strcmp(a->code, "PEER_DISK");
         incomplete |= !strcmp(a->code, "AGENTS_MORE");
-        if (!a->only_warns) alarm_append(problems, a->code, of_cluster ? 0 : r.node_id, a, a->text, a->next);
+        if (!a->only_warns || threatens_data(a->code))
+            alarm_append(problems, a->code, of_cluster ? 0 : r.node_id, a, a->text, a->next);
     }
     for (const struct alarm *a = alarms.items; incomplete && a < alarms.items + alarms.n; a++)
         if (is_first_of_code(&alarms, a)) alerts_keep(problems, w->lead->state, NULL, a->code);

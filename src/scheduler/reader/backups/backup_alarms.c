@@ -149,7 +149,7 @@ static void holds_check(const struct state *state, backup_role_filter *is_wanted
                    "volume %.80s has shrunk from %" PRIu64 " to %" PRIu64 " KB, so its backup " POINT_ID_FORMAT
                    " is held",
                    p->name, p->bytes >> 10, volume_backup(state, volume)->bytes >> 10, p->id);
-        alarms_last_about(ret, p->number);
+        alarms_last_about(ret, volume->number);
         alarms_last_only_warns(ret);
     }
 }
