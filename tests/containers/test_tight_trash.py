@@ -9,6 +9,7 @@ import pytest
 from images import tool
 from marks import needs_root
 from testbed import Testbed, isolate, until
+from webhook_receiver import Receiver
 
 pytestmark = needs_root
 DISK_MB = 200
@@ -111,8 +112,11 @@ def test_a_crash_keeps_the_trash_but_a_reported_lack_of_space_deletes_it(bed):
     until("it has crashed twice", lambda: any(len(one.read_text()) > 4 for one in starts.glob("*/mistake_rows/starts")))
     assert [row["cause"] for row in points(bed, "mistake")] == ["removal"]
 
+    webhook = Receiver()
+    bed.cli("config", "set", "webhook_url", webhook.url("hook"))
     up(bed, "mistake", ONLY_A1, "echo could not extend file: No space left on device >&2; exit 1", "-d")
     until("the trash has yielded", lambda: free_mb(bed) > VOLUME_MB)
+    until("the owner is alerted", lambda: [m for m in webhook.tried(200) if "of volume mistake_rows" in m["message"]])
 
 
 @pytest.mark.parametrize("bed", ["fits"], indirect=True)

@@ -12,7 +12,7 @@
 
 #include "agent/common/preparer.h"
 #include "agent/shim/shim.h"
-#include "agent/volumes/trash_watch.h"
+#include "agent/volumes/point_space.h"
 #include "agent/volumes/volumes_private.h"
 #include "agent/volumes/writers.h"
 #include "base/log.h"
@@ -186,7 +186,7 @@ static bool wait_reason(const struct volume_claim *claim, char *ret, size_t size
         return true;
     }
     for (const struct claim_item *mine = claim->items; mine < claim->items + claim->n; mine++) {
-        if (mine->writes && trash_watch_delays(mine->volume)) {
+        if (mine->writes && predecessor_is_leaving(mine->volume)) {
             (void)snprintf(ret, size, "Waiting for the earlier data of the volume %.80s to move to another machine",
                            mine->volume->name);
             return true;
@@ -329,14 +329,15 @@ void volumes_task_watched(struct instance *task) {
 }
 
 static void claim_refresh(const struct volume_claim *claim) {
-    for (const struct claim_item *item = claim->items; item < claim->items + claim->n; item++)
+    for (const struct claim_item *item = claim->items; item < claim->items + claim->n; item++) {
         (void)volume_refresh(item->volume, NULL);
+        if (item->writes) claim->owner->on_writer(item->volume, claim->task);
+    }
 }
 
 void volumes_task_up(struct instance *task) {
     if (!task->claim) return;
     claim_refresh(task->claim);
-    trash_watch_run(task->claim->owner->trash_watch);
     volumes_report(task->claim->owner);
 }
 
@@ -344,8 +345,6 @@ void volumes_task_ended(struct instance *task) {
     if (!task->claim) return;
     struct volumes *v = task->claim->owner;
     claim_refresh(task->claim);
-    for (const struct claim_item *item = task->claim->items; item < task->claim->items + task->claim->n; item++)
-        if (item->writes) trash_watch_output(item->volume, task);
     claim_free(task->claim);
     claims_grant(v);
     replicas_wake(v->replicas);

@@ -1,35 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/volumes/mirrors.h"
 
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "agent/volumes/copier.h"
 #include "agent/volumes/copier/point_protocol.h"
 #include "agent/volumes/disk/directories.h"
+#include "agent/volumes/mirror_failures.h"
 #include "agent/volumes/point_space.h"
 #include "agent/volumes/receiver.h"
-#include "base/clock.h"
 #include "base/log.h"
-#include "wire/restart/backoff.h"
-
-#define RETRY_FIRST_MS 2000
-#define RETRY_MAX_MS   600000
-#define ALERT_FAILURES 2 /* A single failure is usually a restart of the source. */
 
 typedef Conclave__PointLink__MirrorOrder MirrorOrder;
 
-struct failure {
-    struct queue in_all;
-    uint64_t point, retry_ms;
-    uint32_t count;
-    char error[301];
-};
-
 struct mirrors {
     struct volumes *owner;
-    struct queue failures;
+    void (*on_idle)(struct volumes *v);
     /* the transfer */
     uint64_t point; /* 0: there is none */
     bool moves;
@@ -39,58 +25,11 @@ struct mirrors {
     struct receiver *receiver;
 };
 
-static const MirrorOrder *order_of(const struct mirrors *m, uint64_t id) {
-    const Conclave__PointLink__Orders *orders = m->owner->points->orders;
-    for (size_t i = 0; orders && i < orders->n_mirrors; i++)
-        if (orders->mirrors[i]->point->id == id) return orders->mirrors[i];
-    return NULL;
-}
-
-/* ---- failures ---- */
-
-static struct failure *failure_find(const struct mirrors *m, uint64_t id) {
-    for (struct queue *at = m->failures.next; at != &m->failures; at = at->next)
-        if (QUEUE_ENTRY(at, struct failure, in_all)->point == id) return QUEUE_ENTRY(at, struct failure, in_all);
-    return NULL;
-}
-
-static void failure_record(struct mirrors *m, uint64_t id, const char *why) {
-    struct failure *f = failure_find(m, id);
-    if (!f && (f = calloc(1, sizeof *f)) != NULL) queue_push(&m->failures, &f->in_all);
-    log_event(LOG_WARN, "point_not_mirrored", "point=" POINT_NAME_FORMAT " %s", id, why);
-    if (!f) return;
-    f->point = id;
-    f->retry_ms = clock_mono_ms() + backoff_delay_ms(RETRY_FIRST_MS, 200, RETRY_MAX_MS, f->count++);
-    (void)snprintf(f->error, sizeof f->error, "%.300s", why);
-}
-
-static void failures_prune(struct mirrors *m, bool all) {
-    for (struct queue *at = m->failures.next, *next; at != &m->failures; at = next) {
-        struct failure *f = QUEUE_ENTRY(at, struct failure, in_all);
-        next = at->next;
-        if (!all && order_of(m, f->point)) continue;
-        queue_remove(&f->in_all);
-        free(f);
-    }
-}
-
-const char *mirrors_error(const struct mirrors *m, const MirrorOrder *order) {
-    const struct failure *f = failure_find(m, order->point->id);
-    if (points_find(m->owner, order->point->id)) return NULL;
-    if (f && (order->moves || f->count >= ALERT_FAILURES)) return f->error;
-    if (m->point || order->point->bytes <= point_space_for_mirrors(m->owner)) return NULL;
-    return "the machine does not have enough free disk space; free some, or purge older restore points";
-}
-
 /* ---- the transfer ---- */
 
 static void entry_discard(void *ctx) {
     const struct mirrors *m = ctx;
     points_unstage(m->volume, m->point);
-}
-
-bool mirrors_are_fetching(const struct mirrors *m) {
-    return m->point != 0;
 }
 
 void mirrors_stop(struct mirrors *m) {
@@ -102,14 +41,14 @@ void mirrors_stop(struct mirrors *m) {
     entry_discard(m);
     m->volume->refs--;
     m->point = 0;
+    m->owner->points->fetches_mirror = false;
 }
 
 /* `why` is NULL after a success. */
 static void transfer_end(struct mirrors *m, const char *why) {
-    if (why) failure_record(m, m->point, why);
+    if (why) mirror_failure_add(m->owner, m->point, why);
     mirrors_stop(m);
-    point_orders_run(m->owner);
-    volumes_report(m->owner);
+    m->on_idle(m->owner);
 }
 
 static const char *entry_path(const struct mirrors *m, char ret[VOLUME_PATH_BYTES]) {
@@ -184,7 +123,7 @@ static int publish(const struct mirrors *m, const MirrorOrder *order, struct err
 
 static void on_copier_ended(void *ctx, enum copier_status status, const char *why) {
     struct mirrors *m = ctx;
-    const MirrorOrder *order = order_of(m, m->point);
+    const MirrorOrder *order = mirror_order_find(m->owner, m->point);
     struct err err = {0};
     m->copier = NULL;
     if (status != COPIER_DONE || !order)
@@ -202,10 +141,11 @@ static void transfer_start(struct mirrors *m, const MirrorOrder *order) {
     m->volume->refs++;
     m->point = order->point->id;
     m->moves = order->moves;
+    m->owner->points->fetches_mirror = true;
     int fd = entry_make(m, &err);
     dir_close(fd);
     if (fd >= 0 && copier_run(m, RESTORE_RESERVE, order->point->bytes, &err) == 0) return;
-    failure_record(m, m->point, err.text);
+    mirror_failure_add(m->owner, m->point, err.text);
     mirrors_stop(m);
 }
 
@@ -223,15 +163,14 @@ static const MirrorOrder *order_next(const struct mirrors *m) {
     for (size_t i = 0; i < orders->n_mirrors; i++) {
         const MirrorOrder *order = orders->mirrors[i];
         if ((best && !precedes(order, best)) || order->point->bytes > space) continue;
-        const struct failure *f = failure_find(m, order->point->id);
-        if (!points_find(m->owner, order->point->id) && (!f || clock_mono_ms() >= f->retry_ms)) best = order;
+        if (!points_find(m->owner, order->point->id) && mirror_is_due(m->owner, order->point->id)) best = order;
     }
     return best;
 }
 
 /* Each leader has its own tokens. A transfer also ends before it would take the space of running tasks. */
 static bool may_continue(const struct mirrors *m) {
-    const MirrorOrder *order = order_of(m, m->point);
+    const MirrorOrder *order = mirror_order_find(m->owner, m->point);
     if (!order || !m->receiver) return order != NULL;
     const struct disk_room room = disk_room_of(m->volume->place.work_fd);
     return receiver_is_for(m->receiver, order->source, order->token.data) && room.bytes >= room.reserve;
@@ -239,7 +178,7 @@ static bool may_continue(const struct mirrors *m) {
 
 void mirrors_run(struct mirrors *m) {
     if (m->point && !may_continue(m)) mirrors_stop(m);
-    failures_prune(m, false);
+    mirror_failures_prune(m->owner);
     if (!m->owner->recovered || !m->owner->points->orders_current) return;
     const MirrorOrder *next = m->point && m->moves ? NULL : order_next(m);
     if (!next || (m->point && !next->moves)) return;
@@ -247,15 +186,8 @@ void mirrors_run(struct mirrors *m) {
     transfer_start(m, next);
 }
 
-struct mirrors *mirrors_new(struct volumes *v) {
-    struct mirrors *m = calloc(1, sizeof *m);
-    if (!m) return NULL;
-    m->owner = v;
-    queue_init(&m->failures);
+struct mirrors *mirrors_new(struct volumes *v, void (*on_idle)(struct volumes *v)) {
+    struct mirrors *m = malloc(sizeof *m);
+    if (m) *m = (struct mirrors){.owner = v, .on_idle = on_idle};
     return m;
-}
-
-void mirrors_free(struct mirrors *m) {
-    if (m) failures_prune(m, true);
-    free(m);
 }

@@ -8,13 +8,10 @@
 
 #include "agent/volumes/points_private.h"
 
-struct mirrors *mirrors_new(struct volumes *v); /* NULL without memory */
-void mirrors_free(struct mirrors *m);
+/* `on_idle` is called when a transfer has ended. Returns NULL without memory. Stop the result, and then free() it. */
+struct mirrors *mirrors_new(struct volumes *v, void (*on_idle)(struct volumes *v));
 /* Follows the current orders, and starts the next transfer. Call it whenever the orders have changed. */
 void mirrors_run(struct mirrors *m);
 void mirrors_stop(struct mirrors *m);
-bool mirrors_are_fetching(const struct mirrors *m);
-/* Returns why the last attempt for the order has failed, or why none can start; or NULL. */
-const char *mirrors_error(const struct mirrors *m, const Conclave__PointLink__MirrorOrder *order);
 
 #endif

@@ -9,6 +9,7 @@
 #include "agent/common/preparer.h"
 #include "agent/volumes/disk/directories.h"
 #include "agent/volumes/point_rank.h"
+#include "agent/volumes/point_space.h"
 #include "agent/volumes/points_private.h"
 #include "agent/volumes/snapshot_job.h"
 #include "base/clock.h"
@@ -195,12 +196,12 @@ bool point_evict(struct volumes *v, struct stored_point *point) {
 }
 
 /* Points of a lower rank go first, and make a move unnecessary for now. */
-struct stored_point *point_eviction_next(const struct volumes *v) {
+static uint64_t next_victim_find(const struct volumes *v) {
     const struct point_demand demand = {.emergency = true, .moves = true};
     struct stored_point *point = victim_find(v, &demand, true);
-    if (!point) return NULL;
+    if (!point) return 0;
     const struct point_facts facts = facts_of(v, point, &demand);
-    return point_rank(&facts) >= RANK_ONLY_COPY ? point : NULL;
+    return point_rank(&facts) >= RANK_ONLY_COPY ? point->metadata->id : 0;
 }
 
 static bool is_busy(struct volumes *v) {
@@ -258,6 +259,7 @@ void point_eviction_run(struct volumes *v) {
     growing_role_update(v, false);
     (void)victim_evict(v, victim_find(v, &(struct point_demand){.emergency = true}, false));
     spares_trim(v);
+    v->points->next_victim = point_space_for_mirrors(v) ? 0 : next_victim_find(v);
     notice_write(v, notice);
     uint64_t hash = hash64_of(notice, strlen(notice));
     if (hash == v->points->notice_hash) return;

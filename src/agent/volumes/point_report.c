@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "agent/volumes/mirrors.h"
+#include "agent/volumes/mirror_failures.h"
 #include "agent/volumes/point_space.h"
 #include "agent/volumes/points_private.h"
 #include "agent/volumes/restore.h"
@@ -75,13 +75,14 @@ static void jobs_list(struct volumes *v, Conclave__PointLink__Report *report, st
     }
 }
 
-static void mirrors_list(const struct points *p, Conclave__PointLink__Report *report, struct arena *arena) {
+static void mirrors_list(const struct volumes *v, Conclave__PointLink__Report *report, struct arena *arena) {
+    const struct points *p = v->points;
     const size_t count = p->orders_current ? MIN(p->orders->n_mirrors, (size_t)LISTED_MAX) : 0;
     report->mirrors = arena_alloc(arena, count * sizeof *report->mirrors);
     for (size_t i = 0; report->mirrors && i < count; i++) {
         Conclave__PointLink__MirrorProgress progress = CONCLAVE__POINT_LINK__MIRROR_PROGRESS__INIT;
         progress.point = p->orders->mirrors[i]->point->id;
-        progress.error = error_copy(mirrors_error(p->mirrors, p->orders->mirrors[i]), arena);
+        progress.error = error_copy(mirror_error(v, p->orders->mirrors[i]), arena);
         report->mirrors[report->n_mirrors++] = arena_message(arena, sizeof progress, &progress);
     }
 }
@@ -109,7 +110,7 @@ bool points_report(struct volumes *v) {
     if (report.points) points_list(p, &report);
     jobs_list(v, &report, &arena);
     if (v->level >= MIRRORS_LEVEL) point_space_describe(v, &arena, &report);
-    mirrors_list(p, &report, &arena);
+    mirrors_list(v, &report, &arena);
     report.evicted = p->evicted;
     report.n_evicted = MIN(p->evicted_total, (size_t)POINTS_EVICTED_MAX);
     report.has_reflinks = true;

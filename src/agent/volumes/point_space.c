@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/volumes/point_space.h"
 
+#include <string.h>
 #include <sys/param.h>
 
 #include "agent/common/disk_room.h"
+#include "base/clock.h"
 
-#define TIGHT_SHARE 10 /* The disk is tight when less than this part of it is free, or twice its reserve. */
-#define NEWS_SHARE  8  /* A smaller change of the space is not worth a report. */
-#define LEAVING_MAX 256
+#define TIGHT_SHARE  10   /* The disk is tight when less than this part of it is free, or twice its reserve. */
+#define NEWS_SHARE   8    /* A smaller change of the space is not worth a report. */
+#define DECISION_MS  1500 /* for the leader to order a move */
+#define MOVE_WAIT_MS 10000
+#define LEAVING_MAX  256
 
 static uint64_t tight_bytes(struct disk_room room) {
     return MAX(2 * room.reserve, room.total_bytes / TIGHT_SHARE);
@@ -32,8 +36,23 @@ static bool crowds(const struct stored_point *point, struct disk_room room) {
     return point->on_work_disk && m->own_bytes + room.reserve > room.bytes && m->own_bytes > room.reserve / NEWS_SHARE;
 }
 
-bool point_crowds_disk(const struct volumes *v, const struct stored_point *point) {
-    return crowds(point, disk_room_of(v->options.store->work_fd));
+struct stored_point *crowding_predecessor(const struct volume *volume) {
+    const struct points *p = volume->owner->points;
+    struct stored_point *oldest = NULL;
+    for (size_t i = 0; i < p->count; i++) {
+        const Conclave__Points__Point *m = p->table[i]->metadata;
+        if (m->kind != CONCLAVE__POINTS__KIND__TRASH || (oldest && m->wall_ms >= oldest->metadata->wall_ms)) continue;
+        if (strcmp(m->volume, volume->name) != 0 || strcmp(m->role, volume->role) != 0) continue;
+        if (crowds(p->table[i], disk_room_of(volume->place.work_fd))) oldest = p->table[i];
+    }
+    return oldest;
+}
+
+bool predecessor_is_leaving(const struct volume *volume) {
+    const struct stored_point *point = crowding_predecessor(volume);
+    if (!point) return false;
+    const bool is_moving = order_mirrors_point(volume->owner, point->metadata->id);
+    return clock_mono_ms() < point->loaded_ms + (is_moving ? MOVE_WAIT_MS : DECISION_MS);
 }
 
 void point_space_describe(struct volumes *v, struct arena *arena, Conclave__PointLink__Report *report) {
@@ -44,9 +63,9 @@ void point_space_describe(struct volumes *v, struct arena *arena, Conclave__Poin
     report->has_mirror_bytes = true;
     report->mirror_bytes = p->mirror_bytes;
     report->leaving = arena_alloc(arena, LEAVING_MAX * sizeof *report->leaving);
-    const struct stored_point *next = available_bytes(v, room) < tight_bytes(room) ? point_eviction_next(v) : NULL;
     for (size_t i = 0; report->leaving && i < p->count && report->n_leaving < LEAVING_MAX; i++) {
         const struct stored_point *point = p->table[i];
-        if (point == next || crowds(point, room)) report->leaving[report->n_leaving++] = point->metadata->id;
+        if (point->metadata->id == p->next_victim || crowds(point, room))
+            report->leaving[report->n_leaving++] = point->metadata->id;
     }
 }

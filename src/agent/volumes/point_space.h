@@ -7,8 +7,10 @@
 
 /* Returns the bytes that mirrors can take without making the disk tight. */
 uint64_t point_space_for_mirrors(const struct volumes *v);
-/* Whether the point is a removed volume that is larger than the free space, so that it could not be filled again. */
-bool point_crowds_disk(const struct volumes *v, const struct stored_point *point);
+/* Returns the oldest trash entry with the volume's name that is larger than the free space, or NULL. */
+struct stored_point *crowding_predecessor(const struct volume *volume);
+/* Whether a new writer should wait a moment, because that entry is about to move away. */
+bool predecessor_is_leaving(const struct volume *volume);
 /* Sets `mirror_bytes` and `leaving`. */
 void point_space_describe(struct volumes *v, struct arena *arena, Conclave__PointLink__Report *report);
 

@@ -12,7 +12,6 @@
 #include "agent/common/disk_room.h"
 #include "agent/volumes/disk/directories.h"
 #include "agent/volumes/disk/replica_place.h"
-#include "agent/volumes/mirrors.h"
 #include "agent/volumes/points_private.h"
 #include "agent/volumes/restore.h"
 #include "base/check.h"
@@ -323,7 +322,7 @@ void points_free(struct points *p) {
         point_free(p->table[i]);
     if (p->order_arena) arena_done(p->order_arena);
     free(p->order_arena);
-    mirrors_free(p->mirrors);
+    free(p->mirrors);
     free(p->table);
     free(p);
 }

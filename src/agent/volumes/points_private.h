@@ -23,6 +23,9 @@ struct points {
     struct hash128 reported;
     struct queue restores;
     struct mirrors *mirrors;
+    struct mirror_failure *mirror_failures; /* a list */
+    bool fetches_mirror;
+    uint64_t next_victim;  /* the only copy that a tight disk would lose first, or 0 */
     uint64_t mirror_bytes; /* as last reported */
 
     struct copier *measurer;
@@ -77,8 +80,6 @@ void point_sizes_stop(struct volumes *v);
 bool point_may_be_evicted(const struct volumes *v, const struct stored_point *point);
 /* If that is so, starts to delete the point for its space. */
 bool point_evict(struct volumes *v, struct stored_point *point);
-/* Returns the only copy that running tasks would displace first, unless there are other points to evict; or NULL. */
-struct stored_point *point_eviction_next(const struct volumes *v);
 /* Watches the file systems that the reclaimer does not, and updates the list of protected points for error messages. */
 void point_eviction_run(struct volumes *v);
 

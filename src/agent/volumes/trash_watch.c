@@ -13,7 +13,6 @@
 #include "agent/common/freezer.h"
 #include "agent/store/task_dir.h"
 #include "agent/volumes/disk/directories.h"
-#include "agent/volumes/mirrors.h"
 #include "agent/volumes/point_space.h"
 #include "agent/volumes/writers.h"
 #include "base/clock.h"
@@ -23,8 +22,6 @@
 #define LOOKAHEAD_MS  2000 /* for a deletion to overtake the writer */
 #define FREEZE_MS     250
 #define LEAD_BYTES    (256u << 20)
-#define DECISION_MS   1500 /* for the leader to order a move */
-#define MOVE_WAIT_MS  10000
 #define OUTPUT_BYTES  8192 /* at the end of each stream */
 
 struct trash_watch {
@@ -32,26 +29,6 @@ struct trash_watch {
     uv_timer_t timer;
     uint64_t sampled_ms, sampled_bytes; /* the free space at the last look */
 };
-
-/* Returns the oldest such entry, or NULL. */
-static struct stored_point *predecessor_find(const struct volume *volume) {
-    const struct points *p = volume->owner->points;
-    struct stored_point *oldest = NULL;
-    for (size_t i = 0; i < p->count; i++) {
-        const Conclave__Points__Point *m = p->table[i]->metadata;
-        if (m->kind != CONCLAVE__POINTS__KIND__TRASH || (oldest && m->wall_ms >= oldest->metadata->wall_ms)) continue;
-        if (strcmp(m->volume, volume->name) != 0 || strcmp(m->role, volume->role) != 0) continue;
-        if (point_crowds_disk(volume->owner, p->table[i])) oldest = p->table[i];
-    }
-    return oldest;
-}
-
-bool trash_watch_delays(const struct volume *volume) {
-    const struct stored_point *point = predecessor_find(volume);
-    if (!point) return false;
-    const bool is_moving = order_mirrors_point(volume->owner, point->metadata->id);
-    return clock_mono_ms() < point->loaded_ms + (is_moving ? MOVE_WAIT_MS : DECISION_MS);
-}
 
 /* ---- a writer's output ---- */
 
@@ -71,9 +48,9 @@ static bool stream_reports_full_disk(int sandbox_fd, const char *name) {
     return strcasestr(text, "no space left on device") || strstr(text, "ENOSPC") || strstr(text, "disk is full");
 }
 
-void trash_watch_output(struct volume *volume, const struct instance *writer) {
+static void output_check(struct volume *volume, const struct instance *writer) {
     char path[TASK_PATH_MAX];
-    struct stored_point *point = writer->path ? predecessor_find(volume) : NULL;
+    struct stored_point *point = writer->path ? crowding_predecessor(volume) : NULL;
     if (!point) return;
     task_dir_sandbox(writer->path, writer->key.task_id, path);
     int fd = dir_open(volume->place.work_fd, path);
@@ -91,7 +68,7 @@ static void writers_freeze(const struct volume *volume, bool frozen) {
 
 /* Snapshots, restores and mirrors have checked their space beforehand, and must never cost the trash. */
 static bool is_copying(const struct volumes *v) {
-    if (!queue_empty(&v->points->restores) || mirrors_are_fetching(v->points->mirrors)) return true;
+    if (!queue_empty(&v->points->restores) || v->points->fetches_mirror) return true;
     for (size_t i = 0; i < v->n; i++)
         if (v->table[i]->capturing) return true;
     return false;
@@ -132,13 +109,13 @@ static void look(struct trash_watch *w, bool reads_output) {
     w->sampled_bytes = is_copying(v) ? 0 : room.bytes;
     for (size_t i = 0; i < v->n; i++) {
         struct volume *volume = v->table[i];
-        struct stored_point *point = volume->writers ? predecessor_find(volume) : NULL;
+        struct stored_point *point = volume->writers ? crowding_predecessor(volume) : NULL;
         if (!point) continue;
         is_watched = true;
         if (is_filling && grows_into(volume, point, room))
             predecessor_evict(volume, point, room.bytes, room.bytes < expected);
         for (const struct instance *task = NULL; reads_output && (task = claims_next_writer(volume, task));)
-            trash_watch_output(volume, task);
+            output_check(volume, task);
     }
     if (is_watched) (void)uv_timer_start(&w->timer, on_timer, MAX(room.bytes / 4 / FASTEST_WRITE, LOOK_MIN_MS), 0);
 }
@@ -149,6 +126,12 @@ static void on_timer(uv_timer_t *timer) {
 
 void trash_watch_run(struct trash_watch *w) {
     if (!w->owner->closing) look(w, true);
+}
+
+void trash_watch_writer(struct volume *volume, const struct instance *writer) {
+    if (volume->owner->closing || !crowding_predecessor(volume)) return;
+    output_check(volume, writer);
+    look(volume->owner->trash_watch, false);
 }
 
 struct trash_watch *trash_watch_new(struct volumes *v) {

@@ -3,6 +3,7 @@
 
 #include "agent/task/tenancy.h"
 #include "agent/volumes/disk/locks.h"
+#include "agent/volumes/mirror_failures.h"
 #include "agent/volumes/mirrors.h"
 #include "agent/volumes/restore.h"
 #include "agent/volumes/snapshots.h"
@@ -114,13 +115,19 @@ static void on_tick(uv_timer_t *timer) {
     volumes_report(v);
 }
 
+static void on_mirrors_idle(struct volumes *v) {
+    point_orders_run(v);
+    volumes_report(v);
+}
+
 struct volumes *volumes_open(const struct volumes_options *options) {
     struct volumes *v = calloc(1, sizeof *v);
     if (!v) return NULL;
     v->options = *options;
+    v->on_writer = trash_watch_writer;
     v->background = background_new(v);
     v->points = points_new(options->store->work_fd);
-    if (v->points) v->points->mirrors = mirrors_new(v);
+    if (v->points) v->points->mirrors = mirrors_new(v, on_mirrors_idle);
     if (v->points) v->trash_watch = trash_watch_new(v);
     if (v->background && v->trash_watch && v->points->mirrors) v->replicas = replicated_open(v);
     if (!v->replicas) {
@@ -146,6 +153,7 @@ void volumes_close(struct volumes *v) {
     background_close(v->background);
     (void)restores_take(v, NULL, 0, NULL);
     mirrors_stop(v->points->mirrors);
+    mirror_failures_prune(v);
     trash_watch_close(v->trash_watch);
     point_sizes_stop(v);
     replicas_close(v->replicas);

@@ -76,9 +76,10 @@ struct volumes {
     struct replicas *replicas;
     struct points *points;
     struct trash_watch *trash_watch;
-    unsigned unfinished_restores; /* volumes with `restore_unfinished` */
-    bool deletion_waits;          /* a discarded directory may exist */
-    bool recovered;               /* all tasks of an earlier agent have their claims */
+    void (*on_writer)(struct volume *volume, const struct instance *writer); /* it has started or ended */
+    unsigned unfinished_restores;                                            /* volumes with `restore_unfinished` */
+    bool deletion_waits;                                                     /* a discarded directory may exist */
+    bool recovered; /* all tasks of an earlier agent have their claims */
     bool closing;
 };
 

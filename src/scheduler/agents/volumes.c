@@ -255,7 +255,7 @@ static bool has_space(struct agents *a, const struct agent *agent, uint64_t byte
 
 /* Prefers the machine of the volume's secondary, and then that of the volumes that are mounted with it. Otherwise, it
  * takes the one with the fewest volumes among the next machines that fit, if possible with room for the whole group. A
- * disk that seems too small comes last: its file system may compress, and the failure of the move tells the user why. */
+ * disk that seems too small comes last: its file system may compress, and a failed move tells the user why. */
 static const struct agent *target_choose(struct agents *a, struct agent_link *l, const struct volume *volume) {
     const struct state *state = a->lead->state;
     const struct agent *best = volume_secondary(state, volume);

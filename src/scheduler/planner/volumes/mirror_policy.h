@@ -26,8 +26,8 @@ struct mirror_policy {
     uint32_t last_agent;
 };
 
-/* Examines the next slice of the points, and proposes at most one step for each. Call it again only after those commands
- * have been applied. Returns whether the scan is unfinished. */
+/* Examines the next slice of the points, and proposes at most one step for each. Call it again only after those
+ * commands have been applied. Returns whether the scan is unfinished. */
 bool mirror_policy_run(struct mirror_policy *policy, const struct state *state);
 
 #endif

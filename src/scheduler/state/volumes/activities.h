@@ -20,21 +20,19 @@
     X(WAITING, "Waiting")
 
 /* X(name, heading in the manual, a verdict for each activity in the order above) */
-/* clang-format off */
 #define VOLUME_OPERATIONS(X)                                                                                           \
-    X(START,            "Start a task",         WAIT,   ALLOW,  ALLOW,  WAIT,   ALLOW,  ALLOW,  WAIT,   ALLOW)         \
-    X(CONVERT,          "Convert or grow",      WAIT,   ALLOW,  ALLOW,  ALLOW,  ALLOW,  ALLOW,  WAIT,   ALLOW)         \
-    X(FAIL_OVER,        "Fail over",            ALLOW,  ALLOW,  ALLOW,  ALLOW,  ALLOW,  WAIT,   WAIT,   ALLOW)         \
-    X(MOVE,             "Move or drain",        REJECT, ALLOW,  REJECT, REJECT, ALLOW,  REJECT, REJECT, REJECT)        \
-    X(SNAPSHOT,         "Take a snapshot",      REJECT, WAIT,   REJECT, ALLOW,  REJECT, REJECT, REJECT, REJECT)        \
-    X(SCHEDULE,         "Scheduled snapshot",   WAIT,   WAIT,   WAIT,   ALLOW,  REJECT, WAIT,   WAIT,   REJECT)        \
-    X(RUNNING_SNAPSHOT, "A running snapshot",   ALLOW,  ALLOW,  ALLOW,  ABORT,  ALLOW,  ABORT,  ABORT,  ALLOW)         \
-    X(RESTORE,          "Restore",              REJECT, WAIT,   REJECT, ALLOW,  ALLOW,  REJECT, REJECT, REJECT)        \
-    X(RUNNING_RESTORE,  "A running restore",    ALLOW,  ALLOW,  ALLOW,  ALLOW,  ALLOW,  ABORT,  ABORT,  ALLOW)         \
-    X(RECOVER,          "Restore as missing",   REJECT, ALLOW,  REJECT, ALLOW,  ALLOW,  ALLOW,  ALLOW,  ALLOW)         \
-    X(REMOVE,           "Remove or set aside",  REJECT, ALLOW,  REJECT, ALLOW,  ALLOW,  ALLOW,  ALLOW,  ALLOW)         \
-    X(ADOPT,            "Give to a framework",  REJECT, ALLOW,  REJECT, REJECT, ALLOW,  ALLOW,  ALLOW,  ALLOW)
-/* clang-format on */
+    X(START, "Start a task", WAIT, ALLOW, ALLOW, WAIT, ALLOW, ALLOW, WAIT, ALLOW)                                      \
+    X(CONVERT, "Convert or grow", WAIT, ALLOW, ALLOW, ALLOW, ALLOW, ALLOW, WAIT, ALLOW)                                \
+    X(FAIL_OVER, "Fail over", ALLOW, ALLOW, ALLOW, ALLOW, ALLOW, WAIT, WAIT, ALLOW)                                    \
+    X(MOVE, "Move or drain", REJECT, ALLOW, REJECT, REJECT, ALLOW, REJECT, REJECT, REJECT)                             \
+    X(SNAPSHOT, "Take a snapshot", REJECT, WAIT, REJECT, ALLOW, REJECT, REJECT, REJECT, REJECT)                        \
+    X(SCHEDULE, "Scheduled snapshot", WAIT, WAIT, WAIT, ALLOW, REJECT, WAIT, WAIT, REJECT)                             \
+    X(RUNNING_SNAPSHOT, "A running snapshot", ALLOW, ALLOW, ALLOW, ABORT, ALLOW, ABORT, ABORT, ALLOW)                  \
+    X(RESTORE, "Restore", REJECT, WAIT, REJECT, ALLOW, ALLOW, REJECT, REJECT, REJECT)                                  \
+    X(RUNNING_RESTORE, "A running restore", ALLOW, ALLOW, ALLOW, ALLOW, ALLOW, ABORT, ABORT, ALLOW)                    \
+    X(RECOVER, "Restore as missing", REJECT, ALLOW, REJECT, ALLOW, ALLOW, ALLOW, ALLOW, ALLOW)                         \
+    X(REMOVE, "Remove or set aside", REJECT, ALLOW, REJECT, ALLOW, ALLOW, ALLOW, ALLOW, ALLOW)                         \
+    X(ADOPT, "Give to a framework", REJECT, ALLOW, REJECT, REJECT, ALLOW, ALLOW, ALLOW, ALLOW)
 
 #define ACTIVITY_INDEX(name, heading) ACTIVITY_INDEX_##name,
 enum { VOLUME_ACTIVITIES(ACTIVITY_INDEX) ACTIVITY_COUNT };
