@@ -18,13 +18,16 @@ DISK_MB = 200  # The agent keeps a tenth free.
 
 @pytest.fixture(scope="module")
 def bed():
-    """The work directory of a1 is a small file system. On a2, only volumes/ is."""
+    """The work directory of a1 is a small file system. On a2, only volumes/ is.
+
+    a2 is drained until a test needs it, so that the restore points of a1 cannot move away."""
     flags = "--agent-timeout-ms", "5000"
     made = Testbed(isolate("test_point_store") / "c", agents=2, images=True, master_flags=flags)
     for disk in made.agents[0].dir, made.agents[1].dir / "volumes":
         disk.mkdir(parents=True)
         tool("mount", "-t", "tmpfs", "-o", f"size={DISK_MB}m", "small", disk)
     with made:
+        made.cli("agent", "drain", "a2")
         load(made, "rows", 10)
         db = {"image": "IMAGE", "command": "sleep 900", "network_mode": "none", "volumes": ["rows:/data"]}
         db |= {"stop_signal": "SIGKILL", "restart": "always", "deploy": {"update_config": {"monitor": "0s"}}}
@@ -146,6 +149,8 @@ def test_the_trash_gives_way_only_to_its_own_role_and_only_on_request(bed):
 
 @pytest.mark.parametrize("agent", [0, 1])
 def test_a_full_disk_evicts_the_oldest_snapshot_first_and_the_trash_last(bed, agent):
+    if agent == 1:
+        bed.cli("agent", "undrain", "a2")
     names = [f"{name}{agent}" for name in ("removed", "older", "newer")]
     for name in names:
         load(bed, name, 20, agent=agent)
@@ -170,6 +175,7 @@ def test_a_point_is_fetched_from_another_machine_unless_it_is_damaged_or_down(be
     bed.shell("shop-db", "echo good >/data/word; chown 12:34 /data; chmod 710 /data")
     (directory(bed, ".rows") / "subpaths").write_text("mword:")
     sound = snapshot(bed, "rows")
+    bed.cli("agent", "undrain", "a2")
     bed.cli("volume", "move", "rows", "a2")
     assert "is damaged" in rejection(bed, damaged)
 

@@ -87,7 +87,7 @@ static bool causes(const struct volumes *v, const struct point_demand *demand, c
 static struct point_facts facts_of(const struct volumes *v, const struct stored_point *point,
                                    const struct point_demand *demand) {
     const Conclave__Points__Point *m = point->metadata;
-    struct point_facts facts = {.is_young = m->wall_ms + PROTECTION_MS > clock_wall_ms(),
+    struct point_facts facts = {.is_young = MAX(m->wall_ms, m->stored_wall_ms) + PROTECTION_MS > clock_wall_ms(),
                                 .is_of_role = causes(v, demand, m->role)};
     facts.is_duplicate = is_duplicate(v->points, m);
     if (m->kind != CONCLAVE__POINTS__KIND__SNAPSHOT) return facts;

@@ -115,8 +115,8 @@ bool points_report(struct volumes *v) {
     report.n_evicted = MIN(p->evicted_total, (size_t)POINTS_EVICTED_MAX);
     report.has_reflinks = true;
     report.reflinks = p->reflinks;
-    report.has_snapshot_space = true;
-    report.snapshot_space = snapshots_space(v);
+    report.has_snapshot_space = p->snapshot_space != 0;
+    report.snapshot_space = p->snapshot_space;
     bool sent = !arena.error && report_send(v, &report);
     arena_done(&arena);
     return sent;

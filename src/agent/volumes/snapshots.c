@@ -98,12 +98,12 @@ static bool is_scheduled(const struct stored_point *point) {
 }
 
 /* The free space means nothing while files are being copied or deleted. A small change is not worth a report. */
-uint64_t snapshots_space(struct volumes *v) {
+void snapshots_space_update(struct volumes *v) {
     struct points *p = v->points;
     bool is_changing = !queue_empty(&p->restores) || p->measuring || background_is_deleting(v->background);
     for (const struct snapshot_job *job = v->snapshots; job; job = job->next)
         is_changing |= job->state == SNAPSHOT_RUNNING;
-    if (is_changing && p->snapshot_space) return p->snapshot_space;
+    if (is_changing && p->snapshot_space) return;
 
     const struct disk_room room = disk_room_of(v->options.store->work_fd);
     uint64_t bytes = room.bytes + v->options.store->cached_bytes;
@@ -117,7 +117,6 @@ uint64_t snapshots_space(struct volumes *v) {
     if (MAX(bytes, p->snapshot_space) - MIN(bytes, p->snapshot_space) > room.total_bytes / SPACE_STEPS ||
         !p->snapshot_space)
         p->snapshot_space = bytes;
-    return p->snapshot_space;
 }
 
 /* ---- writers ---- */

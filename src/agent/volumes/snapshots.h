@@ -16,7 +16,7 @@ void snapshot_orders_take(struct volumes *v, Conclave__PointLink__SnapshotOrder 
 void snapshots_run(struct volumes *v);
 /* Whether a scheduled snapshot of the point's volume is running, which an earlier scheduled one must not block. */
 bool snapshots_replace(const struct volumes *v, const Conclave__Points__Point *point);
-/* Returns the bytes that a scheduled snapshot could take, after the evictions that it permits. */
-uint64_t snapshots_space(struct volumes *v);
+/* Updates, for the report, the bytes that a scheduled snapshot could take after the evictions that it permits. */
+void snapshots_space_update(struct volumes *v);
 
 #endif

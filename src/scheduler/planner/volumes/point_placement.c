@@ -25,10 +25,12 @@ enum point_constraints point_constraints(const struct state *state, const struct
     return result;
 }
 
+/* Only a connected agent has reported its space. The log may still call a dead machine active. */
 static bool suits(const struct state *state, struct free_space space, const struct point *point,
                   const struct agent *agent) {
-    return point_constraints(state, point, agent) != CONSTRAINTS_UNMET &&
-           !space_lacking(state, agent, free_space_of(space, agent), point_space_needed(point));
+    const uint64_t reported = free_space_of(space, agent);
+    return reported != SPACE_UNKNOWN && point_constraints(state, point, agent) != CONSTRAINTS_UNMET &&
+           !space_lacking(state, agent, reported, point_space_needed(point));
 }
 
 void backup_restore_place(const struct state *state, struct free_space space, Conclave__Log__VolumeRestore *command,
@@ -38,7 +40,7 @@ void backup_restore_place(const struct state *state, struct free_space space, Co
     CHECK(point_is_backup(point) && !plan->items[0].volume);
     if (suits(state, space, point, plan->items[0].home)) return;
     for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));) {
-        if (a->ephemeral || agent_drains(a) || free_space_of(space, a) == SPACE_UNKNOWN) continue;
+        if (a->ephemeral || agent_drains(a)) continue;
         if (agent_is_reserved_for_others(a, point->role) || !suits(state, space, point, a)) continue;
         other.has_agent = true;
         other.agent = a->number;
