@@ -129,8 +129,8 @@ struct volumes *volumes_open(const struct volumes_options *options) {
     v->background = background_new(v);
     v->points = points_new(options->store->work_fd);
     if (v->points) v->points->mirrors = mirrors_new(v, on_mirrors_idle);
-    if (v->points) v->trash_watch = trash_watch_new(v);
-    if (v->background && v->trash_watch && v->points->mirrors) v->replicas = replicated_open(v);
+    if (v->points && v->points->mirrors) v->trash_watch = trash_watch_new(v);
+    if (v->background && v->trash_watch) v->replicas = replicated_open(v);
     if (!v->replicas) {
         trash_watch_close(v->trash_watch);
         if (v->background) background_free(v->background);

@@ -144,9 +144,10 @@ bool volume_can_fail_over(const struct volume_status *vs) {
 struct replica_condition replica_best_standby(const struct volume_status *vs) {
     const struct replica_condition secondary = replica_condition_of(vs, CHOICE_SECONDARY);
     const struct replica_condition previous = replica_condition_of(vs, CHOICE_PREVIOUS);
-    if (secondary.fault) return previous.fault ? (struct replica_condition){0} : previous;
-    return !previous.fault && secondary.is_outdated && previous.current_wall_ms > secondary.current_wall_ms ? previous
-                                                                                                            : secondary;
+    if (secondary.fault && previous.fault) return (struct replica_condition){0};
+    if (secondary.fault) return previous;
+    const bool is_newer = secondary.is_outdated && previous.current_wall_ms > secondary.current_wall_ms;
+    return !previous.fault && is_newer ? previous : secondary;
 }
 
 /* ---- requests of operators ---- */
