@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Restore tests, a rehearsal, and the loss of the masters or of one host. The tests share a cluster, in this order."""
 
+import contextlib
 import os
+import pathlib
 import re
 import shutil
 
@@ -97,6 +99,21 @@ def lose(bed: Testbed, agent: Node) -> None:
     until("the leader misses the agent", lambda: bed.get("backups/recovery")["machines"])
 
 
+def destroy(master: Node) -> None:
+    """A restic process outlives its master for a moment, and writes to the directory until then."""
+
+    def uses_directory(process: pathlib.Path) -> bool:
+        with contextlib.suppress(OSError):
+            names = (process / "environ").read_bytes() + os.fsencode(os.readlink(process / "cwd"))
+            return os.fsencode(master.dir) in names
+        return False
+
+    master.kill()
+    master.reap()
+    until("its workers have exited", lambda: not any(map(uses_directory, pathlib.Path("/proc").glob("[0-9]*"))))
+    shutil.rmtree(master.dir)
+
+
 def save_master(bed: Testbed) -> None:
     (bed.where / "state").unlink(missing_ok=True)
     bed.cli("snapshot", "save", bed.where / "state")
@@ -181,9 +198,7 @@ def test_no_volume_is_replaced_when_only_the_masters_are_lost(bed):
     save_master(bed)
     bed.shell("shop-db", "echo newer >>/data/rows")
     before, master = inventory(bed), bed.masters[0]
-    master.kill()
-    master.reap()
-    shutil.rmtree(master.dir)
+    destroy(master)
     restore_master(bed, bed)
     master.start()
     bed.leading()
@@ -202,9 +217,7 @@ def test_a_pin_outlives_the_masters_although_their_restored_state_is_older(bed):
     bed.cli("backup", "pin", "shop_orders", "--name", "audit")
     bed.cli("backup", "run")
     master = bed.masters[0]
-    master.kill()
-    master.reap()
-    shutil.rmtree(master.dir)
+    destroy(master)
     restore_master(bed, bed)
     master.start()
     bed.leading()

@@ -187,6 +187,7 @@ def test_doctor_warns_before_a_growing_volume_stops_fitting(site):
         return "VOLUME_BACKUP_SPACE" in site.text("doctor", status=ANY)
 
     back_up(site, "growing", 20, "monday")
+    site.cli("backup", "pin", "growing")  # The growth is derived from earlier backups, and this site keeps only one.
     assert not warns()
     back_up(site, "growing", 38, "tuesday")
     until("the warning", warns, pause=0.5)

@@ -219,8 +219,7 @@ class Probes:
             accept = "recover accept-loss --data-dir DIR"
             self.all[f"exit {accept} :", f"json {accept} :"] = lambda: self.command(accept)
             self.route_add("master", "POST", "backups/recovery/start", "{}")
-            self.commands_add("backup unpin vault_notes POINT", "backup pin vault_notes POINT")
-            self.commands_add("backup cancel vault_notes")
+            self.commands_add("backup unpin vault_notes POINT", "backup pin vault_notes POINT;backup cancel vault_notes")
             self.route_add("master", "POST", "volumes/VOLUME/cancel-backup", "{}")
             for method in "PUT", "DELETE":
                 self.route_add("master", method, "restore-points/POINT/pin", "{}")

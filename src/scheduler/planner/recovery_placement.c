@@ -132,7 +132,7 @@ static void candidate_try(const struct state *state, const struct loss_preview *
     struct cost cost = {.volumes = own ? own->count : 0};
     struct data_plan plan;
     if (!is_cheaper(cost, *best_cost)) return;
-    cost.lacking_bytes = space_lacking(state, agent, reported, p->bytes);
+    cost.lacking_bytes = space_shortfall(state, agent, reported, p->bytes);
     for (size_t i = 0; i < command.n_volumes && is_cheaper(cost, *best_cost); i++)
         if (!writers_fit(state, state_volume(state, p->volumes[i]), agent, &cost, &p->obstacle)) return;
     if (!is_cheaper(cost, *best_cost)) return;

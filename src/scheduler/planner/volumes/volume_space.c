@@ -44,8 +44,13 @@ bool space_may_fit(uint64_t bytes, uint64_t reported) {
     return bytes <= reported || bytes - reported < ROUNDING_BYTES || bytes - reported < reported / ROUNDING_PARTS;
 }
 
-uint64_t space_lacking(const struct state *state, const struct agent *agent, uint64_t reported, uint64_t bytes) {
+uint64_t space_shortfall(const struct state *state, const struct agent *agent, uint64_t reported, uint64_t bytes) {
     if (!bytes || reported == SPACE_UNKNOWN) return 0;
     bytes += promised_bytes(state, agent);
-    return space_may_fit(bytes, reported) ? 0 : bytes - reported;
+    return bytes > reported ? bytes - reported : 0;
+}
+
+uint64_t space_lacking(const struct state *state, const struct agent *agent, uint64_t reported, uint64_t bytes) {
+    const uint64_t shortfall = space_shortfall(state, agent, reported, bytes);
+    return shortfall && !space_may_fit(reported + shortfall, reported) ? shortfall : 0;
 }

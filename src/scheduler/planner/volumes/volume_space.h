@@ -26,7 +26,9 @@ uint64_t volume_space_needed(const struct volume *volume);
 uint64_t point_space_needed(const struct point *point);
 /* Returns the space for the replicated volumes that a copy of the version would create on the agent. */
 uint64_t version_space_needed(const struct state *state, const struct version *version, const struct agent *agent);
-/* Returns how many of the bytes certainly do not fit, if the agent has reported `reported`. */
+/* Returns by how much the bytes exceed what the agent has `reported`. This ranks machines. */
+uint64_t space_shortfall(const struct state *state, const struct agent *agent, uint64_t reported, uint64_t bytes);
+/* The same, but 0 if the agent's rounding could explain it. This rules machines out. */
 uint64_t space_lacking(const struct state *state, const struct agent *agent, uint64_t reported, uint64_t bytes);
 /* Whether the bytes may fit into a space that an agent has reported, and therefore rounded down. */
 bool space_may_fit(uint64_t bytes, uint64_t reported);
