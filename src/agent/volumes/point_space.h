@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Tells the leader which restore points should leave this disk, and how much it can take from other machines. */
+ * Reports which restore points should move off this disk, and how much space is available for mirrors. */
 #ifndef CONCLAVE_AGENT_VOLUMES_POINT_SPACE_H
 #define CONCLAVE_AGENT_VOLUMES_POINT_SPACE_H
 

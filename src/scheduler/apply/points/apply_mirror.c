@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Changes which machines store a restore point (state/points/mirrors.h). An agent is told to delete a usable point only
- * while the log has another machine with its data. */
+ * Changes which machines store a restore point (state/points/mirrors.h). The leader orders an agent to delete a
+ * usable point only if the log records another machine that stores it. */
 #include <stdio.h>
 #include <string.h>
 
