@@ -289,6 +289,19 @@ static void a_failover_and_a_stale_side_have_their_causes(void **unused) {
     assert_has(why(), "why the volume has not failed over\n!abandon");
 }
 
+static void a_conversion_whose_machine_is_lost_names_the_next_step(void **unused) {
+    (void)unused;
+    put(REPLICATED);
+    (void)STEP(PROGRESS, .has_unusable = true, .unusable = 1u << CHOICE_PRIMARY);
+    assert_has(reason_if("filling", true), "That machine is unreachable\nconclave volume abandon rows\n!volume choose");
+    current_make(rows());
+    put(DB(", x-replicated: 'rows:false'"));
+    assert_has(reason_if("emptying", false), "!unreachable");
+    cut_off(primary());
+    assert_has(reason_if("emptying", true), "conclave volume choose rows %s to finish the conversion\n!will be lost",
+               agent(after(primary()))->hostname);
+}
+
 static void a_copy_on_a_full_machine_says_what_it_waits_for(void **unused) {
     (void)unused;
     uint32_t second = healthy_start(DB(", x-replicated: 'rows:1G', deploy: {resources: {reservations: {cpus: 3}}}"));
@@ -491,6 +504,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_new_volume_is_told_until_its_secondary_is_current),
         TEST(a_failover_and_a_stale_side_have_their_causes),
+        TEST(a_conversion_whose_machine_is_lost_names_the_next_step),
         TEST(a_copy_on_a_full_machine_says_what_it_waits_for),
         TEST(a_move_changes_roles_and_is_no_failover),
         TEST(a_failover_tells_each_companion),

@@ -285,7 +285,7 @@ static struct sizes sizes_of(const struct volume_status *vs, const struct replic
  * keeps its last judgment. */
 static bool unusable_plan(const struct volume_status *vs, struct replica_plan *ret) {
     uint32_t unusable = 0;
-    if (!state_keeps_replica_images(vs->state) || !volume_on_device(vs->v)) return false;
+    if (!state_keeps_replica_images(vs->state)) return false;
     const bool is_dead = replica_condition_of(vs, CHOICE_PRIMARY).is_dead;
     for (enum replica_choice side = CHOICE_SECONDARY; is_dead && side <= CHOICE_PREVIOUS; side++) {
         const struct replica_condition condition = replica_condition_of(vs, side);

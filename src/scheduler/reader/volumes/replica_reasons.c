@@ -285,6 +285,24 @@ static bool move_say(const struct state *state, const struct volume *v, struct b
     return false;
 }
 
+/* Nothing writes during a conversion, so a secondary that was current before it still has all the data. */
+static bool conversion_say(const struct state *state, const struct volume *v, struct buf *ret) {
+    const struct agent *primary = volume_agent(state, v);
+    const bool fills = v->stage == STAGE_FILLING, may_return = primary && !agent_given_up(primary);
+    SAY("The volume is being converted to a %s volume. The service will start after %.64s has copied the files %s the "
+        "replicated device.",
+        fills ? "replicated" : "local", volume_machine(state, v), fills ? "into" : "out of");
+    if (is_active(primary) && !v->unusable) return false;
+    SAY(" That machine %s.", may_return ? "is unreachable: first " UNREACHABLE_ADVICE : "was marked as gone");
+    if (v->secondary_current && may_be_chosen(state, v, CHOICE_SECONDARY))
+        SAY(" If the machine is permanently lost, run conclave volume choose %s %.64s to finish the conversion on the "
+            "secondary, which is up to date.",
+            v->name, volume_secondary_machine(state, v));
+    else
+        loss_say(state, v, ret);
+    return true;
+}
+
 static bool sides_say(const struct state *state, const struct volume *v, struct buf *ret) {
     if (v->unconfirmed || v->waits) {
         (v->unconfirmed ? unconfirmed_say : waiting_say)(state, v, ret);
@@ -292,11 +310,7 @@ static bool sides_say(const struct state *state, const struct volume *v, struct 
     }
     if (v->phase == VOLUME_MOVING && is_active(volume_agent(state, v)) && !v->unusable) return move_say(state, v, ret);
     if (v->stage == STAGE_READY) return (volume_secondary_is_current(v) ? current_say : alone_say)(state, v, ret);
-    SAY("The volume is being converted to a %s volume. The service will start after %.64s has copied the files %s the "
-        "replicated device.",
-        v->stage == STAGE_FILLING ? "replicated" : "local", volume_machine(state, v),
-        v->stage == STAGE_FILLING ? "into" : "out of");
-    return !is_active(volume_agent(state, v));
+    return conversion_say(state, v, ret);
 }
 
 bool replica_say(const struct state *state, const struct volume *v, struct buf *ret) {

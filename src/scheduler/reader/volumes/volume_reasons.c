@@ -92,6 +92,8 @@ static bool kept_say(const struct state *state, const struct volume *v, struct b
     } else if (agent->status != AGENT_ACTIVE) {
         SAY("Copies cannot start because the volume's machine is unreachable. To find the cause, " UNREACHABLE_ADVICE
             ".");
+        if (volume_backup(state, v) && !agent->shutdown_wall_ms)
+            SAY(" If the machine is permanently lost, run conclave backup restore --missing.");
     } else if (v->found == FOUND(MISSING)) {
         SAY("The volume directory is missing. Restore it, or load a backup with conclave volume load and accept it "
             "with conclave volume choose. To start with an empty volume, use conclave volume abandon.");
