@@ -26,6 +26,7 @@
 static struct rig rig;
 static uint32_t dead;                 /* an agent that nobody hears */
 static struct agent_sides dead_sides; /* what the leader knows of it */
+static bool kernel_survives;          /* only its agent has died */
 static uint64_t rooms[AGENTS + 1];
 static bool stalls; /* no secondary catches up */
 
@@ -60,7 +61,7 @@ static void report_make(const struct volume *v, const struct agent *on, struct r
     const struct agent *primary = volume_agent(rig.w.state, v), *secondary = volume_secondary(rig.w.state, v);
     memset(ret, 0, sizeof *ret);
     volume_view(rig.w.state, v, &ret->view);
-    ret->connected = secondary && primary->number != dead && secondary->number != dead;
+    ret->connected = secondary && (kernel_survives || (primary->number != dead && secondary->number != dead));
     ret->disk = DISK_UP_TO_DATE;
     ret->complete = ret->evidence.given = true;
     ret->evidence.trust = TRUST_COMPLETE;
@@ -132,7 +133,7 @@ static void capabilities_tell(uint64_t capabilities) {
 
 static int set_up(void **unused) {
     (void)unused;
-    dead = stalls = false;
+    dead = stalls = kernel_survives = false;
     dead_sides = (struct agent_sides){.unheard_ms = REPLICA_UNHEARD_MS};
     for (uint32_t n = 1; n <= AGENTS; n++)
         rooms[n] = MEGABYTES(4096);
@@ -641,6 +642,9 @@ static void a_choice_waits_only_for_a_failover_that_can_come(void **unused) {
     serve(ROWS("64M"));
     const struct volume *v = volume("rows");
     dead = primary_of("rows");
+    kernel_survives = true;
+    assert_non_null(strstr(choice_refusal(CHOICE_SECONDARY), "its replica is still connected; start that agent"));
+    kernel_survives = false;
     assert_non_null(strstr(choice_refusal(CHOICE_SECONDARY), "wait for a failover"));
     assert_int_equal(STEP(v, ALONE), OUTCOME_OK);
     dead_sides.unheard_ms = REPLICA_UNHEARD_MS - 1;

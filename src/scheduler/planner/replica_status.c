@@ -168,9 +168,13 @@ const char *replica_choice_refusal(const struct replica_scene *scene, const stru
         return serves ? "the primary is still active, and its newer writes would be lost" : NULL;
     }
     if (*v->trouble) return NULL;
+    const bool is_dead = replica_condition_of(&vs, CHOICE_PRIMARY).is_dead;
+    if (is_unheard(primary) && !is_dead)
+        return "the primary's agent is not responding, but its replica is still connected; start that agent, or retry "
+               "shortly";
     if (volume_can_fail_over(&vs))
         return "the primary has only just stopped responding; wait for a failover, or retry shortly";
-    if (!replica_condition_of(&vs, CHOICE_PRIMARY).is_dead) return "the primary may still be running; retry shortly";
+    if (!is_dead) return "the primary may still be running; retry shortly";
     if (state_keeps_replica_images(scene->state)) return NULL;
     return "below feature level 6, the primary's agent must be marked as unreachable first; retry in a minute";
 }
