@@ -5,7 +5,7 @@ import re
 import time
 
 from replica_site import SERVICE, VOLUME, ReplicaSite, until
-from stage import say
+from stage import PATIENCE_S, say
 from testbed import ANY
 
 
@@ -164,3 +164,40 @@ def test_a_stale_secondary_is_not_used_for_an_undo(tmp_path):
         site.do("stack", "rollback", "app")
         assert site.sides() == (primary, secondary)
         assert site.rows() == 82
+
+
+def test_a_purge_of_the_trash_reaches_a_replica_that_was_offline(tmp_path):
+    with ReplicaSite(tmp_path / "c", machines=2) as site:
+        site.deploy()
+        primary, secondary = site.sides()
+        secondary.power_cut()
+        site.await_state("stale")
+        site.remove()
+        site.do("volume", "rm", "--purge", VOLUME)
+        secondary.power_on()
+        until("the agent removes the replica", lambda: "action=remove" in secondary.logs())
+        until("the replica has left its place", lambda: not secondary.run(f"ls {secondary.work_dir}/replicas"))
+        until("no image is left", lambda: not image_inodes(primary) + image_inodes(secondary), seconds=30)
+        assert not site.points()
+
+
+def test_a_new_primary_goes_to_a_disk_on_which_it_fits(tmp_path):
+    with ReplicaSite(tmp_path / "c", machines=2, disk_mb=512) as site:
+        small, large = site.machines
+        small.run(f"fallocate -l 350M $(dirname {small.work_dir})/other")
+        small.stop("agent")  # A new agent reports its free space at once.
+        small.start("agent")
+        until("the agent has rejoined", lambda: small.logs().count(" welcome ") == 2)
+        # The other machine is busier, so only the size of the volume speaks for it.
+        busy = {"command": "sleep infinity", "user": "root", "network_mode": "host"}
+        busy["deploy"] = {"placement": {"constraints": [f"node.hostname == {large.name}"]}}
+        busy["deploy"] |= {"resources": {"reservations": {"cpus": "4"}}, "update_config": {"monitor": "0s"}}
+        site.up("other", {"services": {"busy": busy}}, timeout=PATIENCE_S)
+
+        site.deploy("200M", "-d")
+        row = until("the volume has a machine", site.volume)
+        assert row["machine"] == large.name
+        site.await_copy(large)
+        site.write(29)
+        assert (site.rows(), site.volume()["machine"]) == (29, large.name)
+        assert "/dev/drbd" in site.shell(SERVICE, "grep ' /mnt ' /proc/mounts").stdout

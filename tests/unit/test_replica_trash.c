@@ -158,6 +158,58 @@ static void a_replaced_replica_learns_that_a_choice_has_discarded_it(void **unus
     assert_true(removal_of(first, &view)->purge && !removal_of(first, &view)->has_discard_epoch);
 }
 
+/* Purges the trash entry, and lets its agent report that. */
+static void trash_purge(const struct agent *agent) {
+    uint64_t id = POINT;
+    APPLY(point_remove, .points = &id, .n_points = 1, .reason = POINT_REMOVAL(PURGE));
+    APPLY(point_inventory, .agent = agent->number, .registered = agent->registered, .absent = &id, .n_absent = 1);
+}
+
+static void a_purge_of_the_trash_reaches_an_offline_secondary(void **unused) {
+    (void)unused;
+    replicated_deploy();
+    const struct replica_view view = view_now();
+    APPLY(replica_step, REPLICA(ALONE));
+    volume_trash();
+    assert_false(removal_of(second, &view)->purge);
+    trash_purge(first);
+    assert_true(removal_of(second, &view)->purge);
+}
+
+static void a_purge_of_the_trash_reaches_an_offline_primary(void **unused) {
+    (void)unused;
+    replicated_deploy();
+    const struct replica_view view = view_now();
+    service_remove();
+    APPLY(volume_remove, .volume = rows()->number);
+    trash_report(second, removal_of(second, &view));
+    assert_false(removal_of(first, NULL)->purge);
+    trash_purge(second);
+    assert_true(removal_of(first, NULL)->purge);
+}
+
+static void a_purge_of_the_trash_spares_the_writes_that_a_choice_discarded(void **unused) {
+    (void)unused;
+    replicated_deploy();
+    APPLY(replica_step, REPLICA(ALONE));
+    const struct replica_view view = view_now();
+    APPLY(volume_choose, .volume = rows()->number, .has_secondary = true, .secondary = true, .has_failed_epoch = true,
+          .failed_epoch = view.epoch);
+    volume_trash();
+    trash_purge(second);
+    assert_false(removal_of(first, &view)->purge);
+}
+
+static void a_purge_of_the_trash_spares_a_replica_that_may_be_newer(void **unused) {
+    (void)unused;
+    replicated_deploy();
+    APPLY(replica_step, REPLICA(WAIT));
+    const struct replica_view view = view_now();
+    volume_trash();
+    trash_purge(first);
+    assert_false(removal_of(second, &view)->purge);
+}
+
 static void an_abandoned_volume_is_dated_by_its_abandonment(void **unused) {
     (void)unused;
     assert_int_equal(rig_put(&rig, "db", 1, "{'command':'run','volumes':['rows:/rows']}"), OUTCOME_OK);
@@ -237,6 +289,10 @@ int main(void) {
         TEST(a_current_secondary_becomes_a_mirror),
         TEST(an_outdated_replica_gets_no_origin_even_if_the_trash_is_empty),
         TEST(a_replaced_replica_learns_that_a_choice_has_discarded_it),
+        TEST(a_purge_of_the_trash_reaches_an_offline_secondary),
+        TEST(a_purge_of_the_trash_reaches_an_offline_primary),
+        TEST(a_purge_of_the_trash_spares_the_writes_that_a_choice_discarded),
+        TEST(a_purge_of_the_trash_spares_a_replica_that_may_be_newer),
         TEST(an_abandoned_volume_is_dated_by_its_abandonment),
         TEST(an_undo_gives_each_machine_its_image),
         TEST(an_agent_that_does_not_reuse_the_image_gets_a_local_volume),

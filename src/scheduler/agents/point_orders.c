@@ -89,12 +89,25 @@ static bool was_removed(const struct state *state, const struct replica_view *vi
     return timeline_removed_epoch(state, view->mark) == EVERY_EPOCH;
 }
 
+/* Whether a user has purged the trash entry of a removed volume, and that entry had the newest data. */
+static bool current_data_was_purged(const struct state *state, const uint8_t mark[16]) {
+    const uint64_t final_epoch = timeline_final_epoch(state, mark);
+    return timeline_has_trash_purge(state, mark) && final_epoch && final_epoch != EVERY_EPOCH;
+}
+
+/* That purge does not cover the writes that a choice discarded, because the entry never had them. */
+static bool follows_trash_purge(const struct state *state, const struct agent *agent, const struct replica_view *view) {
+    return current_data_was_purged(state, view->mark) && view->origin == state_origin(state) &&
+           !replica_view_is_discarded(view, agent->uuid, timeline_discard_epoch(state, view->mark));
+}
+
 /* A replica is deleted only if the data is known to exist elsewhere, or a user has asked for that. */
 enum replica_disposal replica_disposal(const struct volume_job_scene *scene, const struct agent *agent,
                                        const struct replica_view *view) {
     const struct state *state = scene->state;
     const struct volume *v = volume_of_view(state, view);
     if (replica_verdict(state, agent, view) != REPLICA_OBSOLETE) return REPLICA_TO_TRASH;
+    if ((!v || v->phase == VOLUME_REMOVING) && follows_trash_purge(state, agent, view)) return REPLICA_TO_DELETE;
     if (v && volume_replicated(v) && v->phase == VOLUME_REMOVING) {
         const struct agent *primary = volume_agent(state, v);
         if (v->disposal != DISPOSAL_TRASH) return REPLICA_TO_DELETE;
@@ -146,7 +159,7 @@ static void volume_removal_add(const struct ordering *o, const struct volume *v)
     removal->role = v->role;
     removal->name = v->name;
     removal->mark = mark_of(v);
-    removal->has_purge = removal->purge = v->disposal != DISPOSAL_TRASH;
+    removal->has_purge = removal->purge = v->disposal != DISPOSAL_TRASH || current_data_was_purged(o->state, v->mark);
     if (v->was_current) removal->origin = origin_make(o, v, NULL);
     removal_identify(o->state, v, removal);
     if (v->was_current && !removal->purge) o->orders->trash = true; /* it was on when the volume was removed */

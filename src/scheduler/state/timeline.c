@@ -89,8 +89,21 @@ void timeline_add_replicated_removal(struct state *state, const uint8_t mark[16]
     if (state->config.level >= TIMELINE_LEVEL) list_append(&state->leader.removed_volumes, removal);
 }
 
-static uint64_t removal_value(const struct state *state, const uint8_t mark[16]) {
-    uint64_t id = removal_id(state, mark), epoch = 0;
+/* Further facts about a removal are entries of their own. Their IDs are that of the removal, XOR one of these masks. */
+#define FACT_REMOVAL     UINT64_C(0)
+#define FACT_PURGE       UINT64_MAX
+#define FACT_TRASH_PURGE (UINT64_C(1) << 63)
+#define FACT_DISCARD     (UINT64_C(1) << 62)
+
+static void fact_add(struct state *state, const uint8_t mark[16], uint64_t fact, uint64_t value) {
+    const struct entry entry = {removal_id(state, mark) ^ fact, value};
+    list_append(&state->removed_volumes, entry);
+    list_append(&state->leader.removed_volumes, entry);
+}
+
+/* Returns the highest value, or 0 if there is no such entry. */
+static uint64_t fact_value(const struct state *state, const uint8_t mark[16], uint64_t fact) {
+    uint64_t id = removal_id(state, mark) ^ fact, epoch = 0;
     for (size_t i = 0; i < entry_count(&state->removed_volumes); i++) {
         const struct entry removal = entry_at(&state->removed_volumes, i);
         if (removal.id == id && removal.value > epoch) epoch = removal.value;
@@ -99,28 +112,38 @@ static uint64_t removal_value(const struct state *state, const uint8_t mark[16])
 }
 
 uint64_t timeline_removed_epoch(const struct state *state, const uint8_t mark[16]) {
-    uint64_t value = removal_value(state, mark);
+    uint64_t value = fact_value(state, mark, FACT_REMOVAL);
     return value & COVERS_ALL ? EVERY_EPOCH : value;
 }
 
 uint64_t timeline_final_epoch(const struct state *state, const uint8_t mark[16]) {
-    uint64_t value = removal_value(state, mark);
+    uint64_t value = fact_value(state, mark, FACT_REMOVAL);
     if (value == EVERY_EPOCH) return value;
     return value & COVERS_ALL ? value & ~COVERS_ALL : 0;
 }
 
-/* A purge is a second entry, under the complement of the ID. */
 void timeline_add_purge(struct state *state, const uint8_t mark[16]) {
-    const struct entry purge = {~removal_id(state, mark), EVERY_EPOCH};
-    list_append(&state->removed_volumes, purge);
-    list_append(&state->leader.removed_volumes, purge);
+    fact_add(state, mark, FACT_PURGE, EVERY_EPOCH);
 }
 
 bool timeline_has_purge(const struct state *state, const uint8_t mark[16]) {
-    uint64_t id = ~removal_id(state, mark);
-    for (size_t i = 0; i < entry_count(&state->removed_volumes); i++)
-        if (entry_at(&state->removed_volumes, i).id == id) return true;
-    return false;
+    return fact_value(state, mark, FACT_PURGE) != 0;
+}
+
+void timeline_add_trash_purge(struct state *state, const uint8_t mark[16]) {
+    fact_add(state, mark, FACT_TRASH_PURGE, EVERY_EPOCH);
+}
+
+bool timeline_has_trash_purge(const struct state *state, const uint8_t mark[16]) {
+    return fact_value(state, mark, FACT_TRASH_PURGE) != 0;
+}
+
+void timeline_add_discard(struct state *state, const uint8_t mark[16], uint64_t discard_epoch) {
+    fact_add(state, mark, FACT_DISCARD, discard_epoch);
+}
+
+uint64_t timeline_discard_epoch(const struct state *state, const uint8_t mark[16]) {
+    return fact_value(state, mark, FACT_DISCARD);
 }
 
 /* ---- snapshots ---- */

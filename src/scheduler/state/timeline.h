@@ -30,6 +30,10 @@ uint64_t timeline_removed_epoch(const struct state *state, const uint8_t mark[16
 uint64_t timeline_final_epoch(const struct state *state, const uint8_t mark[16]);
 /* Whether the replicas of a removed volume bypass the trash. */
 bool timeline_has_purge(const struct state *state, const uint8_t mark[16]);
+/* Whether a user has purged the trash entry of a removed volume. */
+bool timeline_has_trash_purge(const struct state *state, const uint8_t mark[16]);
+/* Returns the `discard_epoch` that a replicated volume had when it was removed, or 0. */
+uint64_t timeline_discard_epoch(const struct state *state, const uint8_t mark[16]);
 
 /* ---- for apply and snapshots ---- */
 
@@ -39,6 +43,9 @@ void timeline_add_removal(struct state *state, const uint8_t mark[16], uint64_t 
 /* This removal covers every epoch. */
 void timeline_add_replicated_removal(struct state *state, const uint8_t mark[16], uint64_t final_epoch);
 void timeline_add_purge(struct state *state, const uint8_t mark[16]); /* only from level 5 */
+/* These two only from level 6. */
+void timeline_add_trash_purge(struct state *state, const uint8_t mark[16]);
+void timeline_add_discard(struct state *state, const uint8_t mark[16], uint64_t discard_epoch);
 /* Call this after the leader record was read from a snapshot. */
 void timeline_load(struct state *state);
 void timeline_done(struct state *state);

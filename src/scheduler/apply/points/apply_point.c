@@ -6,6 +6,7 @@
 #include "scheduler/state/backups/backup_lineage.h"
 #include "scheduler/state/points/evicted_points.h"
 #include "scheduler/state/points/point_origin.h"
+#include "scheduler/state/points/trashed_replicas.h"
 #include "scheduler/state/timeline.h"
 #include "scheduler/state/volumes/volume_change.h"
 
@@ -166,6 +167,9 @@ static bool point_remove(struct apply *a, const struct point *point, Conclave__L
         return true;
     }
     if (point->removing || point_is_in_use(a->state, point)) return false;
+    /* The other replica may be offline, and would otherwise bring the data back to the trash. */
+    if (reason == POINT_REMOVAL(PURGE) && state_keeps_replica_images(a->state) && point_is_trashed_replica(point))
+        timeline_add_trash_purge(a->state, point->mark);
     point_delete(a, point);
     return true;
 }

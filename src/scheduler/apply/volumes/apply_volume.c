@@ -342,6 +342,8 @@ enum outcome_code apply_volume_remove(struct apply *a, const Conclave__Log__Volu
         timeline_add_replicated_removal(a->state, volume->mark, was_current ? volume->epoch : 0);
     else if (volume->epoch && volume->phase != VOLUME_REMOVING)
         timeline_add_removal(a->state, volume->mark, volume->epoch);
+    if (volume->discard_epoch && volume->phase != VOLUME_REMOVING)
+        timeline_add_discard(a->state, volume->mark, volume->discard_epoch);
     if (abandoned) {
         if (volume_replicated(volume)) volume_tell(a, volume);
         volume_drop(a->state, volume);
