@@ -27,10 +27,11 @@ class ReplicaSite(Testbed):
         self.lan = self.hosts.lan
 
     def deploy(self, size: str = "64M", *flags: str) -> None:
+        """Without a size, the volume is local."""
         db: dict[str, Any] = {"command": "sleep infinity", "user": "root", "network_mode": "host", "restart": "always"}
         db |= {"volumes": ["rows:/mnt"], "stop_signal": "SIGKILL"}
         db["deploy"] = {"update_config": {"x-deadline": f"{2 * PATIENCE_S}s", "monitor": "0s"}}
-        volumes = {"rows": {"x-replicated": True, "x-size": size}}
+        volumes = {"rows": {"x-replicated": True, "x-size": size} if size else {"x-replicated": False}}
         self.up("app", {"services": {"db": db}, "volumes": volumes}, *flags, timeout=4 * PATIENCE_S)
 
     def remove(self) -> str:

@@ -32,6 +32,7 @@ class Host:
         self._command = [
             f"{self._kernel}/linux", f"mem={memory_mb}M", f"ubd0={self._disk}", f"uml_dir={shared}",
             f"vec0:transport=tap,ifname={name},gro=1,mac={mac}", "con=null", "con0=null,fd:1", "printk.time=1",
+            "seccomp=auto",     # From Linux 6.16, this makes a guest's system calls much cheaper than with ptrace.
             f"shared={shared}", f"name={name}", f"address={address}", *self._root_prepare(kit, disk_mb)]
         lan.add_tap(name)
 
