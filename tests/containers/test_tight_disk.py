@@ -1,16 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """Backups and restores of volumes that take a large part of their disk. The tests share a cluster."""
 
+import contextlib
 import json
 import os
+import pathlib
 import re
 import shutil
+import subprocess
+from collections.abc import Iterator
 
 import pytest
 from backup_site import MB, BackupSite
 from images import tool
 from marks import needs_root
-from testbed import ANY, isolate, until
+from testbed import ANY, PATIENCE, isolate, until
 
 pytestmark = needs_root
 DISK_MB = 100  # The agent keeps a tenth free.
@@ -62,6 +66,50 @@ def free_mb(site):
 @pytest.mark.parametrize("site", ["third"], indirect=True)
 def test_a_volume_of_a_third_of_its_disk_is_backed_up_every_time(site):
     assert len({back_up(site, "third", 33, word) for word in "abc"}) == 3
+
+
+@contextlib.contextmanager
+def slow_deletions(site: BackupSite, path: str, seconds: int) -> Iterator[None]:
+    """Delays the agent's removal of files with this name. A large file on a busy disk behaves in the same way."""
+    pid = site.agents[0].pid
+    trace = "strace", "-qq", "-f", "-b", "execve", "-o", os.devnull, "-P", path, "-e", "trace=unlinkat"
+    with subprocess.Popen([*trace, "-e", f"inject=unlinkat:delay_enter={seconds}s:when=1", "-p", str(pid)]) as strace:
+        try:
+            threads = list(pathlib.Path(f"/proc/{pid}/task").glob("*/status"))
+            until("strace", lambda: all(f"TracerPid:\t{strace.pid}\n" in thread.read_text() for thread in threads))
+            yield
+        finally:
+            strace.terminate()
+
+
+@pytest.mark.parametrize("site", ["purged"], indirect=True)
+def test_a_backup_waits_for_the_deletion_of_an_earlier_snapshot(site: BackupSite) -> None:
+    write(site, "purged", 35, "monday")
+    earlier = snapshot(site, "purged")
+    write(site, "purged", 35, "tuesday")
+    with slow_deletions(site, "large", 6):
+        site.cli("volume", "rm", "--purge", "purged", "--point", earlier)
+        assert free_mb(site) < 35
+        site.cli("backup", "run")
+
+
+@pytest.mark.parametrize("site", ["hasty"], indirect=True)
+def test_a_backup_waits_for_the_upload_of_the_previous_snapshot(site: BackupSite) -> None:
+    write(site, "hasty", 35, "monday")
+    with site.failing_restic('test "$1" != backup || sleep 5'), site.spawn("backup", "run") as first:
+        until("the upload", lambda: "uploading" in site.text("backup", "status", status=ANY))
+        write(site, "hasty", 35, "tuesday")
+        site.cli("backup", "run")
+        first.communicate(timeout=PATIENCE)
+    assert site.points("hasty") and "volume_snapshot_failed volume=hasty" not in site.agents[0].log.read_text()
+
+
+@pytest.mark.parametrize("site", ["based"], indirect=True)
+def test_a_manual_snapshot_takes_the_space_of_the_spare_that_precedes_it(site: BackupSite) -> None:
+    back_up(site, "based", 12, "monday")
+    write(site, "based", 41, "tuesday")
+    assert site.points("based", "snapshot") and free_mb(site) < 51
+    assert snapshot(site, "based") in site.points("based", "snapshot")
 
 
 @pytest.fixture

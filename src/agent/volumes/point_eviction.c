@@ -32,7 +32,7 @@ static bool awaits_upload(const struct points *p, const Conclave__Points__Point 
     return false;
 }
 
-static bool is_spare(const struct points *p, const Conclave__Points__Point *m) {
+bool points_is_spare(const struct points *p, const Conclave__Points__Point *m) {
     for (size_t i = 0; p->orders && i < p->orders->n_spares; i++)
         if (p->orders->spares[i] == m->id) return true;
     return false;
@@ -94,7 +94,7 @@ static struct point_facts facts_of(const struct volumes *v, const struct stored_
     facts.is_manual = m->cause == CONCLAVE__POINTS__CAUSE__MANUAL;
     facts.is_scheduled = m->cause == CONCLAVE__POINTS__CAUSE__SCHEDULE;
     facts.is_deployment = m->cause == CONCLAVE__POINTS__CAUSE__DEPLOYMENT;
-    facts.is_spare = is_spare(v->points, m);
+    facts.is_spare = points_is_spare(v->points, m);
     facts.awaits_upload = awaits_upload(v->points, m);
     facts.has_successor = !facts.is_spare && !facts.is_manual && has_successor(v->points, point);
     facts.is_being_captured = is_being_captured(v, m);
@@ -221,7 +221,7 @@ static void notice_write(const struct volumes *v, char ret[DISK_NOTICE_BYTES]) {
     size_t count = 0;
     for (size_t i = 0; i < p->count; i++) {
         const Conclave__Points__Point *m = p->table[i]->metadata;
-        if (is_spare(p, m)) continue;
+        if (points_is_spare(p, m)) continue;
         bytes += m->own_bytes;
         count++;
         for (size_t k = 0; m && k < NAMED_MAX; k++) {

@@ -76,6 +76,7 @@ bool trash_has_discarded(void *ctx, const struct replica_view *view);
 
 void point_sizes_run(struct volumes *v);
 void point_sizes_stop(struct volumes *v);
+bool points_is_spare(const struct points *p, const Conclave__Points__Point *m);
 /* Whether the point is not in use, and no earlier deletion may yet free enough. */
 bool point_may_be_evicted(const struct volumes *v, const struct stored_point *point);
 /* If that is so, starts to delete the point for its space. */

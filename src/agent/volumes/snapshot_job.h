@@ -30,8 +30,7 @@ struct snapshot_job {
     size_t incoming_len;
     uint64_t asked_ms;             /* when the copier asked for the writers; 0: it has its response */
     uint64_t held_ms, released_ms; /* `held_ms` is 0 unless new writers wait */
-    bool has_fallback;             /* if this attempt lacks space, another one follows with `frees_previous` */
-    bool frees_previous;           /* earlier scheduled snapshots may be evicted, and are not used as a base */
+    bool frees_previous;           /* the second attempt: spares and earlier scheduled snapshots are no base */
     struct capture_report copied;
     size_t sealed, count;
     struct snapshot_item items[];

@@ -86,11 +86,9 @@ bool snapshots_replace(const struct volumes *v, const Conclave__Points__Point *p
     return false;
 }
 
-static bool job_has_fallback(const struct snapshot_job *job) {
-    const struct points *p = job->owner->points;
-    for (size_t i = 0; !job->frees_previous && i < p->count; i++)
-        if (job_replaces(job, p->table[i]->metadata)) return true;
-    return false;
+/* Whether the job may have the point's space instead of sharing its files. */
+static bool job_may_free(const struct snapshot_job *job, const struct stored_point *point) {
+    return job_replaces(job, point->metadata) || points_is_spare(job->owner->points, point->metadata);
 }
 
 static bool is_scheduled(const struct stored_point *point) {
@@ -298,8 +296,9 @@ static void on_ended(void *ctx, enum copier_status status, const char *why) {
     struct snapshot_job *job = ctx;
     job->copier = NULL;
     int rc = items_check(job);
-    if (rc == 0 && job->failure == FAILURE(NO_SPACE) && job->has_fallback) {
+    if (rc == 0 && job->failure == FAILURE(NO_SPACE) && !job->frees_previous) {
         job_restart_without_previous(job);
+        background_run(job->owner->background);
         snapshots_run(job->owner);
         volumes_report(job->owner);
         return;
@@ -327,7 +326,7 @@ static int item_prepare(struct snapshot_job *job, struct snapshot_item *item) {
     if (rc) return rc;
     item->directory = volume->state.directory;
     item->previous = points_latest_snapshot(volume);
-    if (item->previous && job->frees_previous && job_replaces(job, item->previous->metadata)) item->previous = NULL;
+    if (item->previous && job->frees_previous && job_may_free(job, item->previous)) item->previous = NULL;
     if (item->previous) item->previous->pins++;
     int fd = points_stage(volume, item->order->point, &job->error);
     if (fd >= 0) (void)close(fd);
@@ -354,9 +353,8 @@ static int job_start(struct snapshot_job *job) {
     static const struct copier_events events = {.data = on_data, .written = on_written, .ended = on_ended};
     const struct volumes_options *o = &job->owner->options;
     bool deploys = job->order->cause == CONCLAVE__POINTS__CAUSE__DEPLOYMENT;
-    job->has_fallback = job_has_fallback(job);
     const struct capture_request request = {pause_limit_ms(job), deploys ? DEPLOYMENT_BYTES : UINT64_MAX, job->count,
-                                            job->has_fallback};
+                                            !job->frees_previous};
     const struct disk_requester requester = {job->count ? job->items[0].order->volume->role : NULL,
                                              deploys ? DISK_FOR_RESTORE : DISK_FOR_SNAPSHOT};
     int work_fd = o->store->work_fd, rc = published_delete(job, &job->error);
@@ -375,8 +373,10 @@ static int job_start(struct snapshot_job *job) {
     return 0;
 }
 
+/* The last attempt waits for deletions, because a large file can take seconds to release any of its space. */
 static bool job_may_start(const struct snapshot_job *job) {
     unsigned running = 0;
+    if (job->frees_previous && background_is_deleting(job->owner->background)) return false;
     for (const struct snapshot_job *other = job->owner->snapshots; other; other = other->next)
         running += other->state == SNAPSHOT_RUNNING;
     for (size_t i = 0; i < job->count; i++) {

@@ -201,8 +201,11 @@ void agents_points_tick(struct agents *a) {
         a->points = calloc(1, sizeof *a->points);
         CHECK(a->points);
         slab_init(&a->points->timers, sizeof(struct volume_job_timer));
-        a->points->policy =
-            (struct point_policy){.propose = propose, .job_id = job_id, .is_connected = is_connected, .ctx = a};
+        a->points->policy = (struct point_policy){.propose = propose,
+                                                  .job_id = job_id,
+                                                  .is_connected = is_connected,
+                                                  .snapshot_space = agents_snapshot_space,
+                                                  .ctx = a};
         a->points->mirrors = (struct mirror_policy){.propose = propose, .machine_of = mirror_machine_of, .ctx = a};
     }
     if (a->points->proposals) return;

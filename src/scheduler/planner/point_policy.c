@@ -2,6 +2,7 @@
 #include "scheduler/planner/point_policy.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "scheduler/state/backups/backup_groups.h"
 #include "scheduler/state/command.h"
@@ -115,6 +116,25 @@ static bool group_is_uploading(const struct state *state, const struct volume *v
     return members > 1 && remaining && has_begun;
 }
 
+/* A running upload keeps its snapshot on the disk. If two copies do not fit, the next snapshot waits for the upload
+ * here, because a job that waited on the agent would delay the other volumes of that machine. */
+static bool group_lacks_space(const struct point_policy *policy, const struct state *state, const struct volume *volume,
+                              int *work) {
+    const uint64_t space = policy->snapshot_space ? policy->snapshot_space(policy->ctx, volume) : UINT64_MAX;
+    const struct backup_repository *r = state_backup_repository(state, volume->role);
+    if (space == UINT64_MAX || !r || !r->lease || r->work != BACKUP_WORK(UPLOAD_VOLUME)) return false;
+    bool is_uploading = false;
+    uint64_t bytes = 0;
+    *work -= (int)volume->neighbours->count / 10;
+    for (const struct volume *v = NULL; (v = neighbour_after(volume->neighbours, v));) {
+        if (v != volume && !volumes_share_backup_group(state, volume, v)) continue;
+        bytes += v->bytes;
+        is_uploading |= v->number == r->subject;
+    }
+    const struct point *uploaded = is_uploading ? state_point(state, r->point) : NULL;
+    return uploaded && MAX(bytes, uploaded->bytes) + uploaded->bytes > space;
+}
+
 /* Each machine takes one scheduled snapshot at a time, and half of the job limits stay free for users. */
 static bool has_capacity(const struct state *state, const struct volume *v) {
     uint32_t all = 0, of_role = 0;
@@ -151,6 +171,7 @@ static void volumes_scan(struct point_policy *policy, const struct state *state,
         if (!is_due(policy, state, v, wall_ms)) continue;
         work -= 10;
         if (!has_capacity(state, v) || volume_snapshot_job(state, v) || group_is_uploading(state, v, &work)) continue;
+        if (group_lacks_space(policy, state, v, &work)) continue;
         snapshot_propose(policy, state, v, wall_ms);
         return;
     }

@@ -13,6 +13,8 @@ struct point_policy {
     void (*propose)(void *ctx, const struct command *command);
     uint64_t (*job_id)(void *ctx); /* returns a random ID that is not 0 */
     bool (*is_connected)(void *ctx, const struct agent *agent);
+    /* Optional. Returns the bytes that scheduled snapshots can take beside the volume, or UINT64_MAX if unknown. */
+    uint64_t (*snapshot_space)(void *ctx, const struct volume *volume);
     void *ctx;
     /* private: where the scans continue */
     uint64_t last_point, last_scheduled, last_protection;
