@@ -18,6 +18,7 @@ from testbed import ANY, PATIENCE, isolate, until
 
 pytestmark = needs_root
 DISK_MB = 100  # The agent keeps a tenth free.
+MANY_FILES = 20000
 NO_UPLOADS = 'test "$1" != backup || exit 1'
 
 
@@ -258,6 +259,36 @@ def test_the_restores_of_one_role_leave_the_snapshot_of_another(site):
     for _ in range(2):
         site.cli(*restore, "--evict")
     assert theirs in site.points("theirs", "snapshot") and ours in site.points("busy", "snapshot")
+
+
+@pytest.mark.parametrize("site", ["snug"], indirect=True)
+def test_a_snapshot_that_just_fits_survives_the_next_write_and_start(site):
+    write(site, "snug", 10, "monday")
+    kept = snapshot(site, "snug")
+    with (site.directory("snug") / "more").open("wb") as file:
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(site.agents[0].dir).free - DISK_MB * MB * 95 // 1000)
+    for _ in range(2):
+        site.cli("restart", "snug-db")
+    assert kept in site.points("snug", "snapshot")
+
+
+@pytest.mark.parametrize("site", ["crowded"], indirect=True)
+def test_a_volume_with_many_files_displaces_only_the_snapshot_of_its_own_role(site):
+    site.create_volume("bystander", role="news")
+    write(site, "bystander", 10, "theirs")
+    write(site, "crowded", 10, "ours")
+    theirs, ours = snapshot(site, "bystander"), snapshot(site, "crowded")
+    large = site.directory("crowded") / "more"
+    large.touch()
+    for number in range(MANY_FILES):  # tmpfs lists the newest file first, so the large one is measured last
+        large.with_name(str(number)).touch()
+    write(site, "bystander", 12, "theirs")
+    with large.open("wb") as file:
+        os.posix_fallocate(file.fileno(), 0, (free_mb(site) - 3) * MB)
+    until("a snapshot is deleted", lambda: ours not in site.points("crowded", "snapshot"))
+    assert theirs in site.points("bystander", "snapshot")
+    site.down("bystander", "--role", "news")
+    site.cli("volume", "rm", "--purge", "bystander", "--role", "news")
 
 
 @pytest.mark.parametrize("site", ["former"], indirect=True)

@@ -4,11 +4,12 @@
 import json
 import re
 import shutil
+import socket
 
 import pytest
 from images import tool
 from marks import needs_root
-from testbed import Testbed, isolate, until
+from testbed import PATIENCE, Testbed, isolate, until
 from webhook_receiver import Receiver
 
 pytestmark = needs_root
@@ -142,3 +143,38 @@ def test_a_manual_snapshot_moves_before_a_growing_volume_displaces_it(bed):
     bed.shell("grows-db", "rm /data/part-*")
     bed.cli("volume", "restore", "grows_rows")
     assert bed.shell("grows-db", "cat /data/word").stdout == "old\n"
+
+
+def restart_agent(agent, *prefix):
+    usual, agent.arguments = agent.arguments, [*prefix, *agent.arguments]
+    agent.kill()
+    agent.reap()
+    agent.start()
+    agent.arguments = usual
+
+
+@pytest.mark.parametrize("bed", ["paused"], indirect=True)
+def test_a_writer_resumes_if_the_agent_dies_while_it_deletes_the_trash(bed):
+    agent = bed.agents[0]
+    up(bed, "paused", ONLY_A1)
+    load(bed, "paused", "first")
+    remove(bed, "paused")
+    restart_agent(agent, "env", "CONCLAVE_CRASH_POINTS=/run/points")
+    writer = "cd /data; until [ -e go ]; do sleep 0.1; done; dd if=/dev/zero of=part bs=1M count=75; "
+    up(bed, "paused", ONLY_A1, writer + "until [ -e ping ]; do sleep 0.1; done; touch pong; sleep 900")
+    [volume] = agent.dir.glob("volumes/*/paused_rows")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as marks:
+        marks.bind("/run/points")
+        marks.listen()
+        marks.settimeout(PATIENCE)
+        (volume / "go").touch()
+        while True:
+            with marks.accept()[0] as peer:
+                if (peer.recv(99), peer.recv(99)) == (b"before", b"point discard"):
+                    agent.kill()
+                    break
+    try:
+        (volume / "ping").touch()
+        until("the writer runs without its agent", (volume / "pong").exists)
+    finally:
+        restart_agent(agent)

@@ -16,7 +16,8 @@
 #include "base/text_file.h"
 
 #define RESERVE_BYTES (256u << 20) /* a tenth of the disk if that is less */
-#define FLOOR_BYTES   (128u << 20) /* likewise; twice ROOM_DISK_FULL, where that alarm ends */
+#define SLACK_SHARE   8            /* of the reserve */
+#define FLOOR_BYTES   (128u << 20) /* twice ROOM_DISK_FULL, where that alarm ends; `low` if that is less */
 #define STEP_BYTES    (64u << 20)  /* the least that is asked for; the reserve if that is less */
 #define STEP_INODES   1000
 #define NEWS_BYTES    (256u << 10) /* less may come and go with a log */
@@ -41,10 +42,12 @@ struct disk_room disk_room_of(int disk_fd) {
     struct statvfs disk;
     if (fstatvfs(disk_fd, &disk) != 0 || disk.f_blocks == 0) return (struct disk_room){.bytes = UINT64_MAX / 4};
     uint64_t tenth = (uint64_t)disk.f_blocks * disk.f_frsize / 10;
+    const uint64_t reserve = tenth < RESERVE_BYTES ? tenth : RESERVE_BYTES, low = reserve - reserve / SLACK_SHARE;
     return (struct disk_room){.bytes = (uint64_t)disk.f_bavail * disk.f_frsize,
                               .inodes = disk.f_favail,
-                              .reserve = tenth < RESERVE_BYTES ? tenth : RESERVE_BYTES,
-                              .floor = tenth < FLOOR_BYTES ? tenth : FLOOR_BYTES,
+                              .reserve = reserve,
+                              .low = low,
+                              .floor = low < FLOOR_BYTES ? low : FLOOR_BYTES,
                               .total_bytes = (uint64_t)disk.f_blocks * disk.f_frsize,
                               .total_inodes = disk.f_files,
                               .few_inodes = disk.f_files && (double)disk.f_favail / (double)disk.f_files <

@@ -25,6 +25,7 @@ enum disk_signal {
 struct disk_room {
     uint64_t bytes, inodes; /* free */
     uint64_t reserve;       /* the bytes that a pull leaves to the agent and its tasks */
+    uint64_t low;           /* Below this, writes displace restore points. A snapshot that just fits stays above it. */
     uint64_t floor;         /* the bytes that the agent needs for its own records, and to keep accepting tasks */
     uint64_t total_bytes, total_inodes;
     bool few_inodes;

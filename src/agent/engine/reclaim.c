@@ -86,6 +86,7 @@ struct step { /* the situation at one moment */
 
 static const struct point_demand emergency = {.emergency = true}, no_role = {.purpose = DISK_FOR_TASK};
 static const struct point_demand writes = {.of_writes = true, .purpose = DISK_FOR_TASK};
+static const struct point_demand spares = {.purpose = DISK_FOR_OTHER};
 
 static void on_step(uv_timer_t *timer);
 
@@ -146,7 +147,8 @@ static bool margin_serve(struct reclaim *r, const struct step *s) {
     struct shortfall target = {.partial = true, .sandbox_age_ms = SETTLE_MS};
     target.bytes = r->filling ? MAX(s->room.reserve, s->room.bytes + s->room.floor / 2) : 0;
     r->filling = false;
-    if (s->room.bytes < s->room.reserve) target.points = s->room.bytes < s->room.floor ? &emergency : &writes;
+    if (s->room.bytes < s->room.reserve) target.points = &spares;
+    if (s->room.bytes < s->room.low) target.points = s->room.bytes < s->room.floor ? &emergency : &writes;
     if (free_up_to(r, s, target)) return true;
     target.points = NULL;
     target.bytes = s->room.reserve;
@@ -371,7 +373,7 @@ static bool pressure_serve(struct reclaim *r, const struct step *s) {
     if (!s->pressure) return false;
     if (free_up_to(r, s, target)) return true;
     /* Restore points give way before a task is killed, but only once the shortage is no longer a prediction. */
-    const struct shortfall actual = {.bytes = MIN(target.bytes, s->room.reserve), .points = &emergency};
+    const struct shortfall actual = {.bytes = MIN(target.bytes, s->room.low), .points = &emergency};
     if (free_up_to(r, s, actual)) return true;
     bool points_suffice =
         s->room.inodes >= target.inodes && reclaimable_has_points(r->data, target.bytes - s->room.bytes);

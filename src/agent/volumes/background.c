@@ -19,7 +19,6 @@
 
 #define MEASURE_MS      3000 /* between two measurements of a volume, at least */
 #define SLICE_US        100000
-#define GLANCE_US       2000
 #define SLICE_MAX_US    1000000 /* A longer one was stopped, and must not put off the next for hours. */
 #define PAUSE_FACTOR    25      /* measuring pauses so many times as long as it has worked */
 #define DELETE_AGAIN_MS 60000
@@ -118,14 +117,14 @@ static bool walk_continues(void *ctx) {
     return clock_mono_us() < *(const uint64_t *)ctx;
 }
 
-uint64_t volume_bytes_now(const struct volume *volume) {
+struct volume_size volume_size_now(const struct volume *volume, uint64_t limit_us) {
     struct disk_walk *walk = disk_walk_new(volume->place.work_fd, volume->place.directory, 0);
-    uint64_t end_us = clock_mono_us() + GLANCE_US;
-    if (!walk) return 0;
-    const bool is_whole = disk_walk_run(walk, walk_continues, &end_us);
+    uint64_t end_us = clock_mono_us() + limit_us;
+    if (!walk) return (struct volume_size){.is_exact = true};
+    const bool is_exact = disk_walk_run(walk, walk_continues, &end_us);
     const uint64_t bytes = disk_walk_bytes(walk);
     disk_walk_free(walk);
-    return is_whole || !volume->measured ? bytes : MAX(bytes, volume->bytes);
+    return (struct volume_size){is_exact || !volume->measured ? bytes : MAX(bytes, volume->bytes), is_exact};
 }
 
 /* ---- deleting ---- */

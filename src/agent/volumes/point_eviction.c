@@ -17,7 +17,8 @@
 
 #define PROTECTION_MS (UINT64_C(24) * 3600 * 1000)
 #define NAMED_MAX     2 /* in an error message, which has little room */
-#define REMEASURE_MS  20
+#define GLANCE_US     20000
+#define REMEASURE_US  200000
 #define GROWTH_MIN    (1u << 20)
 #define INODES_FULL   64
 #define SPARE_SHARE   4 /* Spares take at most this part of the space that would be free without them. */
@@ -60,16 +61,24 @@ static bool is_being_captured(const struct volumes *v, const Conclave__Points__P
     return false;
 }
 
-/* Finds the role of the volume that has grown most recently. The background measurement misses a fast writer, so an
- * eviction `remeasures` as many volumes as time allows. */
-static void growing_role_update(const struct volumes *v, bool remeasures) {
-    const uint64_t end_ms = clock_mono_ms() + REMEASURE_MS;
+/* Finds the role of the volume that has grown most recently. The background measurement misses a fast writer, so the
+ * volumes that have a writer share `limit_us` for a new one. If a volume has too many files for that, it is blamed unless
+ * another one has grown by more than the disk's reserve. */
+static void growing_role_update(const struct volumes *v, uint64_t limit_us) {
+    const uint64_t end_us = clock_mono_us() + limit_us;
+    const uint64_t unknown_growth = limit_us ? disk_room_of(v->options.store->work_fd).reserve : 0;
     const char *role = "";
     uint64_t most = GROWTH_MIN;
+    size_t left = 0;
+    for (size_t i = 0; i < v->n; i++)
+        left += v->table[i]->writers != 0;
     for (size_t i = 0; i < v->n; i++) {
         const struct volume *volume = v->table[i];
-        const uint64_t bytes = remeasures && volume->writers && clock_mono_ms() < end_ms ? volume_bytes_now(volume) : 0;
-        const uint64_t growth = volume->growth + bytes - MIN(bytes, volume->bytes);
+        uint64_t growth = volume->growth;
+        if (limit_us && volume->writers) {
+            const struct volume_size size = volume_size_now(volume, (end_us - MIN(end_us, clock_mono_us())) / left--);
+            growth += size.bytes - MIN(size.bytes, volume->bytes) + (size.is_exact ? 0 : unknown_growth);
+        }
         if (growth <= most) continue;
         most = growth;
         role = volume->role;
@@ -182,8 +191,23 @@ static bool victim_evict(struct volumes *v, struct stored_point *point) {
     return true;
 }
 
+/* Whether the blame for the shortage decides which role loses an only copy. */
+static bool blame_decides(const struct volumes *v, const struct point_demand *demand) {
+    const struct points *p = v->points;
+    const struct stored_point *victim = victim_find(v, demand, true);
+    if (background_is_deleting(v->background)) return false;
+    if (victim) {
+        const struct point_facts facts = facts_of(v, victim, demand);
+        if (point_rank(&facts) < RANK_ONLY_COPY) return false;
+    }
+    for (size_t i = 1; i < p->count; i++)
+        if (strcmp(p->table[i]->metadata->role, p->table[0]->metadata->role) != 0) return true;
+    return false;
+}
+
 static bool evict(struct volumes *v, const struct point_demand *demand) {
-    if (demand->emergency || demand->of_writes) growing_role_update(v, true);
+    if (demand->emergency || demand->of_writes)
+        growing_role_update(v, blame_decides(v, demand) ? REMEASURE_US : GLANCE_US);
     return victim_evict(v, victim_find(v, demand, true));
 }
 
@@ -256,7 +280,7 @@ static void spares_trim(struct volumes *v) {
 
 void point_eviction_run(struct volumes *v) {
     char notice[DISK_NOTICE_BYTES] = "";
-    growing_role_update(v, false);
+    growing_role_update(v, 0);
     (void)victim_evict(v, victim_find(v, &(struct point_demand){.emergency = true}, false));
     spares_trim(v);
     v->points->next_victim = point_space_for_mirrors(v) ? 0 : next_victim_find(v);

@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "agent/common/disk_room.h"
-#include "agent/common/freezer.h"
 #include "agent/store/task_dir.h"
 #include "agent/volumes/disk/directories.h"
 #include "agent/volumes/point_space.h"
@@ -18,6 +17,7 @@
 #include "base/clock.h"
 
 #define FASTEST_WRITE (4u << 20) /* bytes per millisecond */
+#define GLANCE_US     2000
 #define LOOK_MIN_MS   5
 #define LOOKAHEAD_MS  2000 /* for a deletion to overtake the writer */
 #define FREEZE_MS     250
@@ -61,11 +61,6 @@ static void output_check(struct volume *volume, const struct instance *writer) {
 
 /* ---- growth ---- */
 
-static void writers_freeze(const struct volume *volume, bool frozen) {
-    for (const struct instance *task = NULL; (task = claims_next_writer(volume, task));)
-        if (claim_pause(task)->group) (void)freezer_set(claim_pause(task)->group, frozen);
-}
-
 /* Snapshots, restores and mirrors have checked their space beforehand, and must never cost the trash. */
 static bool is_copying(const struct volumes *v) {
     if (!queue_empty(&v->points->restores) || v->points->fetches_mirror) return true;
@@ -75,22 +70,22 @@ static bool is_copying(const struct volumes *v) {
 }
 
 /* A writer can be faster than the deletion, so it is frozen until that has a lead. The loop blocks meanwhile, which
- * keeps snapshots away from the freezer. If the agent dies here, its successor thaws the task. */
+ * keeps snapshots away from the freezer. */
 static void predecessor_evict(struct volume *volume, struct stored_point *point, uint64_t free_bytes, bool is_urgent) {
     const uint64_t wanted = free_bytes + MIN(point->metadata->own_bytes / 2, LEAD_BYTES);
     const uint64_t end_ms = clock_mono_ms() + FREEZE_MS;
     const bool freezes = is_urgent && point_may_be_evicted(volume->owner, point);
-    if (freezes) writers_freeze(volume, true);
+    struct brief_pause *pause = freezes ? writers_pause(volume, FREEZE_MS) : NULL;
     const bool is_deleting = point_evict(volume->owner, point);
-    while (freezes && is_deleting && disk_room_of(volume->place.work_fd).bytes < wanted && clock_mono_ms() < end_ms)
+    while (pause && is_deleting && disk_room_of(volume->place.work_fd).bytes < wanted && clock_mono_ms() < end_ms)
         (void)poll(NULL, 0, 1);
-    if (freezes) writers_freeze(volume, false);
+    writers_resume(pause);
 }
 
 /* The volume itself must be growing, and have taken half of the space. If it would fit at its predecessor's size, it
  * probably ends there. */
 static bool grows_into(const struct volume *volume, const struct stored_point *point, struct disk_room room) {
-    const uint64_t bytes = volume_bytes_now(volume), final_bytes = point->metadata->own_bytes;
+    const uint64_t bytes = volume_size_now(volume, GLANCE_US).bytes, final_bytes = point->metadata->own_bytes;
     const bool is_growing = bytes > volume->bytes + volume->bytes / 100 || volume->growth > room.bytes;
     const bool would_fit = bytes <= final_bytes && final_bytes + room.reserve <= bytes + room.bytes;
     return is_growing && bytes >= room.bytes && !would_fit;

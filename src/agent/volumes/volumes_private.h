@@ -192,7 +192,12 @@ void background_run(struct background *c);
 /* Deletes the discarded directories, even if an earlier attempt has just failed. */
 void background_delete_now(struct background *c);
 bool background_is_deleting(const struct background *c);
-/* Measures the volume now if that takes only a moment. Otherwise, the last complete measurement counts. */
-uint64_t volume_bytes_now(const struct volume *volume);
+
+struct volume_size {
+    uint64_t bytes;
+    bool is_exact; /* Otherwise, `bytes` is the last complete measurement, or what has been counted if that is more. */
+};
+/* Measures the volume while the event loop waits, for at most `limit_us`. */
+struct volume_size volume_size_now(const struct volume *volume, uint64_t limit_us);
 
 #endif

@@ -5,7 +5,7 @@
 
 #include "agent/common/freezer.h"
 #include "agent/host/tasks_scope.h"
-#include "agent/volumes/copier/capture_protocol.h"
+#include "agent/common/pause_guard.h"
 #include "agent/volumes/disk/locks.h"
 #include "agent/volumes/volumes_private.h"
 #include "base/clock.h"
@@ -75,6 +75,39 @@ void writers_hold(struct volume *volume, bool held) {
         pause->active = held;
         pause->changed_ms = now_ms;
     }
+}
+
+struct brief_pause {
+    struct pause_guard guard;
+    struct group_list homes, writers;
+};
+
+static void list_add(struct group_list *list, const char *path) {
+    if (path && list->count < CAPTURE_GROUPS_MAX)
+        (void)snprintf(list->groups[list->count++].path, CGROUP_PATH_MAX, "%s", path);
+}
+
+struct brief_pause *writers_pause(const struct volume *volume, uint64_t limit_ms) {
+    const struct tasks_scope *scope = volume->owner->options.scope;
+    struct brief_pause *pause = calloc(1, sizeof *pause);
+    if (!pause) return NULL;
+    for (size_t i = 0; i < scope->n; i++)
+        list_add(&pause->homes, scope->dirs[i]);
+    for (const struct instance *task = NULL; (task = claims_next_writer(volume, task)) != NULL;)
+        list_add(&pause->writers, claim_pause(task)->group);
+    if (pause_guard_start(&pause->homes, -1, &pause->guard, NULL) == 0) {
+        if (pause_begin(&pause->guard, &pause->writers, limit_ms).state == PAUSE_HELD) return pause;
+        pause_guard_stop(&pause->guard);
+    }
+    free(pause);
+    return NULL;
+}
+
+void writers_resume(struct brief_pause *pause) {
+    if (!pause) return;
+    (void)pause_end(&pause->guard, &pause->writers);
+    pause_guard_stop(&pause->guard);
+    free(pause);
 }
 
 bool writer_was_paused(const struct instance *task, uint64_t since_ms) {

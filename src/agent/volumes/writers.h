@@ -5,6 +5,7 @@
 
 #include "agent/store/task_table.h"
 
+struct brief_pause;
 struct volume;
 struct volumes;
 
@@ -22,6 +23,11 @@ void writer_pause_init(struct writer_pause *pause, int work_fd, const struct ins
 int writers_list(const struct volume *volume, struct buf *ret_groups, struct err *err);
 /* While a volume is held, new writers wait, and the running ones count as paused. Releasing it also thaws them. */
 void writers_hold(struct volume *volume, bool held);
+
+/* Freezes the writers for a moment, while the caller blocks the event loop. A pause guard thaws them after `limit_ms`,
+ * or when the agent dies. Returns NULL if they are not frozen, which writers_resume accepts. */
+struct brief_pause *writers_pause(const struct volume *volume, uint64_t limit_ms);
+void writers_resume(struct brief_pause *pause);
 
 /* Whether the task was paused at any time from `since_ms` until now. */
 bool writer_was_paused(const struct instance *task, uint64_t since_ms);

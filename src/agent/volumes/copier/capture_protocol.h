@@ -7,11 +7,9 @@
 #ifndef CONCLAVE_AGENT_VOLUMES_COPIER_CAPTURE_PROTOCOL_H
 #define CONCLAVE_AGENT_VOLUMES_COPIER_CAPTURE_PROTOCOL_H
 
-#include "agent/common/cgroup.h"
+#include "agent/common/pause_guard.h"
 #include "agent/volumes/copier/tree_copy.h"
 #include "agent/volumes/disk/place.h"
-
-#define CAPTURE_GROUPS_MAX 4096
 
 struct capture_request {
     uint64_t max_pause_ms;
@@ -26,10 +24,6 @@ struct capture_volume {               /* relative paths start at the work direct
     char staged[VOLUME_PATH_BYTES];   /* the entry of the new snapshot */
     char previous[VOLUME_PATH_BYTES]; /* the entry of the previous one, or "" */
     uint64_t history;                 /* struct mirror_options */
-};
-
-struct capture_group {
-    char path[CGROUP_PATH_MAX];
 };
 
 enum capture_event {

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "agent/volumes/copier/pause_guard.h"
+#include "agent/common/pause_guard.h"
 
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -128,7 +129,7 @@ int pause_guard_start(const struct group_list *homes, int agent_fd, struct pause
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return err_sys(err, errno, "creating a socket");
     *ret = (struct pause_guard){.pid = fork(), .fd = ends[0]};
-    if (ret->pid == 0) guard_run(homes, ends[1], agent_fd);
+    if (ret->pid == 0) guard_run(homes, ends[1], agent_fd < 0 ? ends[1] : agent_fd);
     int rc = ret->pid < 0 ? err_sys(err, errno, "starting the pause guard") : 0;
     (void)close(ends[1]);
     if (rc) (void)close(ends[0]);

@@ -1,13 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The pause guard is the process that freezes and thaws the writers of a snapshot. It thaws them at the deadline, and
- * as soon as the copier or the agent goes away.
+ * The pause guard is the process that freezes and thaws the writers of a volume, usually for a snapshot. It thaws them
+ * at the deadline, and as soon as the copier or the agent goes away.
  *
  * It must outlive both. It therefore has its own session, lives in the shims' cgroups instead of the agent's, blocks
  * all signals, mounts no replica, and uses no disk. */
-#ifndef CONCLAVE_AGENT_VOLUMES_COPIER_PAUSE_GUARD_H
-#define CONCLAVE_AGENT_VOLUMES_COPIER_PAUSE_GUARD_H
+#ifndef CONCLAVE_AGENT_COMMON_PAUSE_GUARD_H
+#define CONCLAVE_AGENT_COMMON_PAUSE_GUARD_H
 
-#include "agent/volumes/copier/capture_protocol.h"
+#include "agent/common/cgroup.h"
+
+#define CAPTURE_GROUPS_MAX 4096
+
+struct capture_group {
+    char path[CGROUP_PATH_MAX];
+};
 
 struct group_list {
     uint32_t count;
@@ -32,7 +38,8 @@ struct pause_guard { /* private */
     int fd;
 };
 
-/* Call it before mounting anything. The guard joins the cgroups `homes`, and watches the socket `agent_fd`. */
+/* Call it before mounting anything. The guard joins the cgroups `homes`, and watches the socket `agent_fd`. The agent
+ * passes -1 if it takes the copier's part itself. */
 int pause_guard_start(const struct group_list *homes, int agent_fd, struct pause_guard *ret, struct err *err);
 /* Waits until all processes are frozen. Only after PAUSE_HELD are they still frozen, and pause_end must follow. */
 struct pause_result pause_begin(const struct pause_guard *guard, const struct group_list *writers, uint64_t limit_ms);
