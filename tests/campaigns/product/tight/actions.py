@@ -74,6 +74,8 @@ def record_restore(team: Team, outcome: Outcome, points: dict[str, Point]) -> No
         ledger.record(restored, time.time())
         if restored.rows[:1] != before.rows[:1]:
             team.last_backup = None
+        if team.last_backup and source["created_wall_ms"] < team.last_backup["created_wall_ms"]:
+            team.last_backup["is_undone"] = True
         # docs/reference/RESTORE-POINTS.md#restores: such data can be moved back, and its restore point disappears.
         if source["kind"] in ("trash", "replaced"):
             ledger.promises.pop(source["id"], None)

@@ -3,6 +3,7 @@
 
 import contextlib
 import functools
+import re
 from collections.abc import Callable, Iterator
 from random import Random
 
@@ -116,7 +117,8 @@ def is_set_aside(point: Point) -> bool:
 
 
 def lose_machine(team: Team) -> None:
-    """Ends a seed: a volume that had a backup is recovered from that one, or from a later one."""
+    """Ends a seed: a volume that had a backup is recovered from that one, or from a later one. If the volume has since
+    been restored to earlier data, a backup of that data is as good."""
     site, backup, machine = team.site, team.last_backup, team.row()["machine"]
     if not backup:
         return
@@ -128,7 +130,13 @@ def lose_machine(team: Team) -> None:
     outcome = site.administer("backup restore --missing --yes")
     if team.row().get("machine") in (None, machine):
         raise Violation("only-copy", "a volume that had a backup is not recovered", outcome)
-    team.ledger.check_freshness(team.read(), backup["created_wall_ms"] / 1000)
+    stated = re.search(rf"{team.volume} on \w+: restored to \S+ \(restore point (\w+)\)", outcome.output)
+    if not stated:
+        raise Violation("freshness", "a recovery does not say which backup it has restored", outcome)
+    source_ms = team.points()[stated[1]]["created_wall_ms"]
+    team.ledger.check_freshness(team.read(), source_ms / 1000)
+    if source_ms < backup["created_wall_ms"] and not backup.get("is_undone"):
+        raise Violation("freshness", "a recovery has ignored a newer backup", outcome)
 
 
 Fault = Callable[[Site, Random], Iterator[None]]

@@ -30,7 +30,8 @@ def judge_loss(team: Team, point: str, promise: Promise) -> None:
     expect_alert(site, "an only copy was deleted without an alert", "deleted", team.volume)
     cause = site.shortages[promise.machine]
     if cause and cause is not team:
-        if kept := [one["id"] for one in cause.promised_points() if one["machine"] == promise.machine]:
+        on_disk = [one for one in cause.promised_points() if one["kind"] != "backup"]
+        if kept := [one["id"] for one in on_disk if one["machine"] == promise.machine]:
             summary = "a role lost an only copy, while the role that caused the shortage kept its own"
             raise Violation("only-copy", summary, f"{details}; {cause.volume} still has {kept}")
 
