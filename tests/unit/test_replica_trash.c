@@ -5,6 +5,7 @@
 
 #include "planner_rig.h"
 #include "scheduler/agents/point_orders.h"
+#include "scheduler/planner/replica_verdict.h"
 #include "scheduler/state/points/trashed_replicas.h"
 #include "scheduler/state/volumes/replicas.h"
 
@@ -210,6 +211,22 @@ static void a_purge_of_the_trash_spares_a_replica_that_may_be_newer(void **unuse
     assert_false(removal_of(second, &view)->purge);
 }
 
+/* The machine that is left may have only the half-synced replica of a move that a choice has ended. */
+static void a_recovery_releases_the_replicas_that_cannot_be_chosen(void **unused) {
+    (void)unused;
+    replicated_deploy();
+    const struct agent *third = state_agent(rig.w.state, second->number % AGENTS + 1);
+    struct volume lost = *rows();
+    assert_false(volume_was_recovered_without(rig.w.state, &lost, third));
+    lost.recovered = true;
+    assert_true(volume_was_recovered_without(rig.w.state, &lost, third));
+    assert_false(volume_was_recovered_without(rig.w.state, &lost, second));
+    memcpy(lost.previous, third->uuid, sizeof lost.previous);
+    assert_false(volume_was_recovered_without(rig.w.state, &lost, third));
+    lost.unusable = 1u << CHOICE_PREVIOUS;
+    assert_true(volume_was_recovered_without(rig.w.state, &lost, third));
+}
+
 static void an_abandoned_volume_is_dated_by_its_abandonment(void **unused) {
     (void)unused;
     assert_int_equal(rig_put(&rig, "db", 1, "{'command':'run','volumes':['rows:/rows']}"), OUTCOME_OK);
@@ -293,6 +310,7 @@ int main(void) {
         TEST(a_purge_of_the_trash_reaches_an_offline_primary),
         TEST(a_purge_of_the_trash_spares_the_writes_that_a_choice_discarded),
         TEST(a_purge_of_the_trash_spares_a_replica_that_may_be_newer),
+        TEST(a_recovery_releases_the_replicas_that_cannot_be_chosen),
         TEST(an_abandoned_volume_is_dated_by_its_abandonment),
         TEST(an_undo_gives_each_machine_its_image),
         TEST(an_agent_that_does_not_reuse_the_image_gets_a_local_volume),

@@ -39,8 +39,8 @@ static bool removal_is_logged(const struct state *state, const struct replica_vi
 }
 
 bool volume_was_recovered_without(const struct state *state, const struct volume *v, const struct agent *agent) {
-    return v->recovered && state_keeps_replica_images(state) && !uuid_is_set(v->secondary) &&
-           !uuid_same(v->previous, agent->uuid);
+    if (!v->recovered || !state_keeps_replica_images(state) || volume_has_side_on(v, agent)) return false;
+    return !uuid_same(v->previous, agent->uuid) || volume_side_is_unusable(v, CHOICE_PREVIOUS);
 }
 
 enum replica_verdict replica_verdict(const struct state *state, const struct agent *agent,
