@@ -208,7 +208,7 @@ static bool alone_say(const struct state *state, const struct volume *v, struct 
         SAY("The primary's machine %s and the volume has no up-to-date secondary, so copies are waiting for %.64s.",
             primary && !agent_given_up(primary) ? "is unreachable" : "was marked as gone", volume_machine(state, v));
         bool may_return = primary && !agent_given_up(primary);
-        if (may_return) SAY(" First " UNREACHABLE_ADVICE ".");
+        if (may_return) SAY(" First " UNREACHABLE_CHECK ".");
         loss_say(state, v, ret);
     } else if (!uuid_is_set(v->secondary)) {
         SAY("The volume has no secondary, so its data is stored only on %.64s.", primary->hostname);
@@ -293,7 +293,7 @@ static bool conversion_say(const struct state *state, const struct volume *v, st
         "replicated device.",
         fills ? "replicated" : "local", volume_machine(state, v), fills ? "into" : "out of");
     if (is_active(primary) && !v->unusable) return false;
-    SAY(" That machine %s.", may_return ? "is unreachable: first " UNREACHABLE_ADVICE : "was marked as gone");
+    SAY(" That machine %s.", may_return ? "is unreachable: first " UNREACHABLE_CHECK : "was marked as gone");
     if (v->secondary_current && may_be_chosen(state, v, CHOICE_SECONDARY))
         SAY(" If the machine is permanently lost, run conclave volume choose %s %.64s to finish the conversion on the "
             "secondary, which is up to date.",

@@ -90,10 +90,10 @@ static bool kept_say(const struct state *state, const struct volume *v, struct b
             "them with an empty volume.",
             volume_backup(state, v) ? "conclave backup restore --missing to recover the data, or " : "");
     } else if (agent->status != AGENT_ACTIVE) {
-        SAY("Copies cannot start because the volume's machine is unreachable. To find the cause, " UNREACHABLE_ADVICE
-            ".");
-        if (volume_backup(state, v) && !agent->shutdown_wall_ms)
-            SAY(" If the machine is permanently lost, run conclave backup restore --missing.");
+        SAY("Copies cannot start because the volume's machine is unreachable. To find the cause, %s.",
+            volume_backup(state, v) && !agent->shutdown_wall_ms ? UNREACHABLE_CHECK
+                ". If the machine is permanently lost, run conclave backup restore --missing"
+                                                                : UNREACHABLE_ADVICE);
     } else if (v->found == FOUND(MISSING)) {
         SAY("The volume directory is missing. Restore it, or load a backup with conclave volume load and accept it "
             "with conclave volume choose. To start with an empty volume, use conclave volume abandon.");
@@ -151,6 +151,13 @@ enum home_wait hold_say(const struct state *state, const struct slot *slot, stru
     return HOME_WAIT_PASSES;
 }
 
+/* A restore that has begun to replace the data waits for its machine without a time limit. */
+static bool restore_awaits_machine(const struct state *state, const struct volume *v) {
+    const struct agent *agent = volume_agent(state, v);
+    if (!v->restore_job || !state_volume_job(state, v->restore_job)->committed) return false;
+    return !agent || agent->status != AGENT_ACTIVE || v->unusable;
+}
+
 bool volume_say(const struct state *state, const struct volume *v, struct buf *ret) {
     const struct task *task;
     switch ((enum volume_phase)v->phase) {
@@ -159,7 +166,10 @@ bool volume_say(const struct state *state, const struct volume *v, struct buf *r
         SAY("Volume ");
         (void)restore_say(state, v, ret);
         SAY(".");
-        return !v->restore_job;
+        if (!restore_awaits_machine(state, v)) return !v->restore_job;
+        SAY(" ");
+        (void)kept_say(state, v, ret);
+        return true;
     case VOLUME_MOVING:
         if (volume_replicated(v)) return replica_say(state, v, ret);
         task = volume_task_after(state, v, NULL);

@@ -8,9 +8,10 @@
 
 /* An unreachable machine usually still has its data, so advice offers to abandon a volume only after an operator has
  * given the machine up. */
-#define UNREACHABLE_ADVICE                                                                                             \
+#define UNREACHABLE_CHECK                                                                                              \
     "check journalctl -u conclave-agent on that machine for a stopped agent, a changed address or an expired "         \
-    "certificate. If the machine is permanently lost, see docs/VOLUMES.md"
+    "certificate"
+#define UNREACHABLE_ADVICE UNREACHABLE_CHECK ". If the machine is permanently lost, see docs/VOLUMES.md"
 
 /* Returns the host name of the volume's agent, also of one that the cluster has forgotten. */
 const char *volume_machine(const struct state *state, const struct volume *volume);

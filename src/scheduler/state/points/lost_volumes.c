@@ -50,7 +50,9 @@ static bool loss_check(const struct state *state, const struct loss_preview *pre
             "%.64s still has data of this volume: run conclave volume choose %.100s --machine %.64s%s",
             holder->hostname, v->name, holder->hostname,
             volume_replicated(v) ? "" : ", or delete that data with conclave volume rm to use the backup");
-    if (preview && v->phase == VOLUME_MOVING) return true; /* The move ends when the machine is given up. */
+    /* A move ends when the machine is given up. A restore fails soon after that, and the recovery waits for it. */
+    if (preview && v->phase == VOLUME_MOVING) return true;
+    if (v->phase == VOLUME_KEPT && v->restore_job && !volume_recovery_job(state, v)) return true;
     if (v->phase != VOLUME_KEPT || volume_blockers(v, VOLUME_TO_RECOVER))
         return data_obstacle_set(ret, "blocked", "the volume is in state %s: see conclave volume show %.100s",
                                  v->restore_job ? "restoring" : volume_state_name(v), v->name);
@@ -88,6 +90,9 @@ bool data_plan_of_recovery(const struct state *state, const Conclave__Log__Volum
         role = lost->role;
         const struct point *backup = lost_volume_backup(state, NULL, lost, obstacle);
         if (!backup) return false;
+        if (volume_blockers(lost, VOLUME_TO_RECOVER))
+            return data_obstacle_set(obstacle, "pending", "an earlier restore of %.100s has not ended yet: try again",
+                                     lost->name);
         if (backup->id != c->points[i] || strcmp(backup->role, role) != 0)
             return data_obstacle_set(obstacle, "pending", "the backups of %.100s have changed: try again", lost->name);
         const struct data_item item = {.point = backup, .name = lost->name, .home = home, .lost = lost};
