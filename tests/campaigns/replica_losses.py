@@ -23,7 +23,7 @@ from dataclasses import dataclass, field
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "kernels"))
 from cluster import BINARY
-from replica_site import SERVICE, VOLUME, ReplicaSite, until
+from replica_site import SERVICE, VOLUME, BackedUpSite, until
 from results import RUNS
 from stage import say
 from testbed import ANY
@@ -52,7 +52,7 @@ COMMAND = re.compile(
 
 @dataclass
 class Scene:
-    site: ReplicaSite
+    site: BackedUpSite
     primary: Machine
     secondary: Machine
     third: Machine
@@ -106,7 +106,7 @@ def drbd(machine: Machine) -> str:
     return machine.attempt("cat /proc/drbd")[1]
 
 
-def begin(site: ReplicaSite, phase: str) -> Scene:
+def begin(site: BackedUpSite, phase: str) -> Scene:
     """Deploys the service, and gives it a backup and newer rows. Two phases come before the volume is redundant."""
     if phase == "syncing":
         for one, other in itertools.combinations(site.machines, 2):
@@ -182,6 +182,20 @@ def restoring(scene: Scene) -> None:
     scene.site.do("volume", "restore", VOLUME, "--detach")
 
 
+def installing(scene: Scene) -> None:
+    """The restore is past its point of no return, and has emptied the volume. Both machines have its restore point."""
+    site = scene.site
+    current(scene)
+    site.fill(10)
+    site.do("volume", "snapshot", VOLUME)
+    mirror = {"machine": scene.secondary.name, "state": "available"}
+    until("the secondary has the snapshot", lambda: mirror in site.await_point("manual").get("mirrors", []))
+    scene.holds.enter_context(site.lan.slow(scene.secondary.name, SLOW))
+    site.do("volume", "restore", VOLUME, "--detach")
+    until("the restore installs the data", lambda: "(installing" in site.volume()["reason"])
+    until("the secondary receives it", lambda: " pe:0 " not in drbd(scene.primary))
+
+
 def trashed(scene: Scene) -> None:
     current(scene)
     scene.site.remove()
@@ -200,7 +214,7 @@ PHASES: dict[str, Callable[[Scene], None]] = {
     phase.__name__.replace("_", "-"): phase
     for phase in (
         *(converting, syncing, current, stale, stale_and_backed_up, resyncing),
-        *(moving, growing, restoring, trashed, undone, converting_back),
+        *(moving, growing, restoring, installing, trashed, undone, converting_back),
     )
 }
 # "a+b": both machines are lost at once. "a,b": the operator has recovered from the first loss before the second.
@@ -211,7 +225,7 @@ LOSSES.sort(key=lambda losses: "primary" not in losses)
 CASES = [f"{phase}:{losses}" for losses in LOSSES for phase in PHASES]
 
 
-def is_running(site: ReplicaSite) -> bool:
+def is_running(site: BackedUpSite) -> bool:
     if site.cli("ps", SERVICE, status=ANY).returncode == 1 or site.volume().get("restore_job"):
         return False
     return any(site.machine(copy["host"]).is_on for copy in site.copies(SERVICE))
@@ -248,7 +262,7 @@ def run_case(case: str) -> None:
     where = pathlib.Path(tempfile.mkdtemp(prefix="replica-losses-"))
     where.chmod(0o755)
     say(f"running in {where}")
-    with ReplicaSite(where / "c") as site:
+    with BackedUpSite(where / "c") as site:
         scene = begin(site, phase)
         PHASES[phase](scene)
         for group in losses.split(","):

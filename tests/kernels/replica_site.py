@@ -43,11 +43,6 @@ class ReplicaSite(Testbed):
         framework = self.view(service)["services"][0]["framework"]
         return self.cli("task", "exec", "--framework", framework, task, "--", "sh", "-c", line, **options)
 
-    def back_up(self) -> None:
-        if not (self.where / "storage").exists():
-            self.cli("backup", "setup", Directory(self.where / "storage").url, "--no-run")
-        self.do("backup", "run")
-
     def do(self, *words: object, status: int | None = 0) -> str:
         """Runs a command, and prints and returns its output."""
         text = self.text(*words, status=status, timeout=2 * PATIENCE_S)
@@ -92,3 +87,15 @@ class ReplicaSite(Testbed):
             return self.shell(SERVICE, "cat /mnt/rows 2>/dev/null | wc -l", status=ANY).stdout.split()
 
         return int(until("the service counts its rows", count)[0])
+
+
+class BackedUpSite(ReplicaSite):
+    def start(self) -> None:
+        """The setup would check the target from every agent, which is slow in a guest, so it precedes their boot."""
+        self.hosts.cluster.start()
+        self.hosts.cluster.ready(PATIENCE_S)
+        self.cli("backup", "setup", Directory(self.where / "storage").url, "--no-run")
+        self.hosts.start_guests()
+
+    def back_up(self) -> None:
+        self.do("backup", "run")

@@ -156,6 +156,9 @@ class Guests(MachineBackend):
 
     def start(self) -> None:
         self.cluster.start()
+        self.start_guests()
+
+    def start_guests(self) -> None:
         self.boot(*(machine.guest for machine in self.machines))
         self.cluster.ready(PATIENCE)
         self.await_agents()
