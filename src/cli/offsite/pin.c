@@ -2,8 +2,10 @@
  * conclave backup pin and conclave backup unpin. */
 #include <string.h>
 
-#include "cli/service/points/client.h"
+#include "cli/offsite/volume_command.h"
 #include "cli/term/print.h"
+
+static const char *pin_name; /* --name */
 
 static int newest_backup_find(struct service_client *c, const struct volume_query *q, PointRow **ret) {
     PointList *list = NULL;
@@ -16,16 +18,16 @@ static int newest_backup_find(struct service_client *c, const struct volume_quer
     return err_set(&c->err, ERR_NOT_FOUND, "volume %.100s has no backup; see conclave backup status", q->name);
 }
 
-static int pin(struct service_client *c, const struct volume_query *q, const char *id, const char *name) {
+static int pin(struct volume_command *command) {
+    struct service_client *c = &command->client;
     Conclave__PointApi__Pin body = CONCLAVE__POINT_API__PIN__INIT;
-    const Conclave__PointApi__Changed *result = NULL;
     PointRow *point = NULL;
     char time[32];
-    body.name = (char *)name;
-    int rc = id ? point_find(c, q, id, &point) : newest_backup_find(c, q, &point);
-    if (rc == 0) rc = service_post(c, API_BODY(pin_backup, &body, &result, .point = point->id), &c->sent);
+    body.name = (char *)pin_name;
+    int rc = command->point ? point_find(c, &command->volume, command->point, &point)
+                            : newest_backup_find(c, &command->volume, &point);
+    if (rc == 0) rc = service_post(c, API_BODY(pin_backup, &body, &command->result, .point = point->id), &c->sent);
     if (rc) return rc;
-    if (c->o.output != OUTPUT_TABLE) print_row(&result->base);
     service_say(c, "%s: backup %s of %.19sZ is pinned", point->volume, point->id,
                 wall_text(point->created_wall_ms, time));
     return 0;
@@ -39,28 +41,20 @@ CLI_COMMAND("backup", "pin", backup_pin_main, "VOLUME [POINT]",
             .examples = "conclave backup pin shop_orders --name year-end\n"
                         "conclave backup pin shop_orders 3fa9c1\n");
 int backup_pin_main(int argc, char **argv) {
-    static struct service_client c;
-    struct volume_query q = {0};
-    const char *name = NULL;
-    const struct flag table[] = {OPTION_FLAGS(c.o),
-                                 VOLUME_FLAGS(q),
-                                 {"name", FLAG_STRING, &name, 0, 255, false, "NAME", "name the backup"},
-                                 {0}};
-    int rest, code;
-    if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
-    q.name = argv[rest];
-    return service_client_end(&c, pin(&c, &q, rest + 1 < argc ? argv[rest + 1] : NULL, name));
+    static struct volume_command command;
+    const struct flag name = {"name", FLAG_STRING, &pin_name, 0, 255, false, "NAME", "name the backup"};
+    return volume_command_main(&command, pin, &name, argc, argv);
 }
 
-static int unpin(struct service_client *c, const struct volume_query *q, const char *id) {
-    const Conclave__PointApi__Changed *result = NULL;
+static int unpin(struct volume_command *command) {
+    struct service_client *c = &command->client;
     PointRow *point = NULL;
-    int rc = point_find(c, q, id, &point);
-    if (rc == 0) rc = service_post(c, API(unpin_backup, &result, .point = point->id), &c->sent);
+    int rc = point_find(c, &command->volume, command->point, &point);
+    if (rc == 0) rc = service_post(c, API(unpin_backup, &command->result, .point = point->id), &c->sent);
     if (rc) return rc;
-    if (c->o.output != OUTPUT_TABLE) print_row(&result->base);
     service_say(c, "%s: restore point %s %s", point->volume, point->id,
-                result->changed ? "is released, and expires according to the retention" : "is neither pinned nor held");
+                command->result->changed ? "is released, and expires according to the retention"
+                                         : "is neither pinned nor held");
     return 0;
 }
 
@@ -69,11 +63,6 @@ CLI_COMMAND("backup", "unpin", backup_unpin_main, "VOLUME POINT", .help = "let a
                      "older than the retention is deleted soon after its release.",
             .like = "backup-release", .examples = "conclave backup unpin shop_orders year-end\n");
 int backup_unpin_main(int argc, char **argv) {
-    static struct service_client c;
-    struct volume_query q = {0};
-    const struct flag table[] = {OPTION_FLAGS(c.o), VOLUME_FLAGS(q), {0}};
-    int rest, code;
-    if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
-    q.name = argv[rest];
-    return service_client_end(&c, unpin(&c, &q, argv[rest + 1]));
+    static struct volume_command command;
+    return volume_command_main(&command, unpin, NULL, argc, argv);
 }

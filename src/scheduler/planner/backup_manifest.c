@@ -151,23 +151,37 @@ static void entry_learn(const struct slice *s, const Conclave__Backup__Volume *e
     s->command->volumes[s->command->n_volumes++] = found;
 }
 
+/* These return the entry at the cursor and advance it, or return NULL at the end. */
+
+static const Conclave__Backup__Volume *volume_next(const struct slice *s) {
+    return s->r->cursor < s->kept->n_volumes ? s->kept->volumes[s->r->cursor++] : NULL;
+}
+
+static const Conclave__Backup__KeptVolume *kept_volume_next(const struct slice *s) {
+    return s->r->cursor < s->kept->n_kept_volumes ? s->kept->kept_volumes[s->r->cursor++] : NULL;
+}
+
+static const Conclave__Backup__Image *image_next(const struct slice *s) {
+    return s->r->cursor < s->kept->n_images ? s->kept->images[s->r->cursor++] : NULL;
+}
+
 /* Each phase examines the entry at the cursor, or returns false if there is none. */
 
 static bool volume_learn(const struct slice *s) {
-    if (s->r->cursor == s->kept->n_volumes) return false;
-    entry_learn(s, s->kept->volumes[s->r->cursor++]);
-    return true;
+    const Conclave__Backup__Volume *entry = volume_next(s);
+    if (entry) entry_learn(s, entry);
+    return entry != NULL;
 }
 
 static bool kept_volume_learn(const struct slice *s) {
-    if (s->r->cursor == s->kept->n_kept_volumes) return false;
-    entry_learn(s, s->kept->kept_volumes[s->r->cursor++]->volume);
-    return true;
+    const Conclave__Backup__KeptVolume *entry = kept_volume_next(s);
+    if (entry) entry_learn(s, entry->volume);
+    return entry != NULL;
 }
 
 static bool pin_adopt(const struct slice *s) {
-    if (s->r->cursor == s->kept->n_kept_volumes) return false;
-    const Conclave__Backup__KeptVolume *entry = s->kept->kept_volumes[s->r->cursor++];
+    const Conclave__Backup__KeptVolume *entry = kept_volume_next(s);
+    if (!entry) return false;
     const struct point *point = point_of_entry(s->state, entry->volume);
     Conclave__Log__BackupInventory__Pin *pin =
         ARENA_MESSAGE(s->arena, Conclave__Log__BackupInventory__Pin, CONCLAVE__LOG__BACKUP_INVENTORY__PIN__INIT);
@@ -183,16 +197,16 @@ static bool pin_adopt(const struct slice *s) {
 
 /* If a command was lost, the RETAIN must fail, so that the adoption is repeated. */
 static bool pin_confirm(const struct slice *s) {
-    if (s->r->cursor == s->kept->n_kept_volumes) return false;
-    const Conclave__Backup__KeptVolume *entry = s->kept->kept_volumes[s->r->cursor++];
+    const Conclave__Backup__KeptVolume *entry = kept_volume_next(s);
+    if (!entry) return false;
     const struct point *point = point_of_entry(s->state, entry->volume);
     if (!point || (entry->pinned && !point->pinned) || (entry->held_ms && !point->held_until_ms)) s->r->unrecorded++;
     return true;
 }
 
 static bool image_learn(const struct slice *s) {
-    if (s->r->cursor == s->kept->n_images) return false;
-    const Conclave__Backup__Image *entry = s->kept->images[s->r->cursor++];
+    const Conclave__Backup__Image *entry = image_next(s);
+    if (!entry) return false;
     if (!image_backup_valid(entry->role, entry->digest, entry->snapshot) ||
         image_backup_find(s->state, entry->role, entry->digest, entry->snapshot))
         return true;
@@ -208,8 +222,9 @@ static bool image_learn(const struct slice *s) {
 }
 
 static bool volume_mark(const struct slice *s) {
-    if (s->r->cursor == s->kept->n_volumes) return false;
-    const struct point *point = point_of_entry(s->state, s->kept->volumes[s->r->cursor++]);
+    const Conclave__Backup__Volume *entry = volume_next(s);
+    if (!entry) return false;
+    const struct point *point = point_of_entry(s->state, entry);
     if (point)
         (void)bits_add(&s->r->named_points, point->number);
     else
@@ -218,8 +233,8 @@ static bool volume_mark(const struct slice *s) {
 }
 
 static bool image_mark(const struct slice *s) {
-    if (s->r->cursor == s->kept->n_images) return false;
-    const Conclave__Backup__Image *entry = s->kept->images[s->r->cursor++];
+    const Conclave__Backup__Image *entry = image_next(s);
+    if (!entry) return false;
     const struct image_backup *backup = image_backup_find(s->state, entry->role, entry->digest, entry->snapshot);
     if (backup)
         (void)bits_add(&s->r->named_images, backup->number);
