@@ -8,6 +8,9 @@
                1.5 times as long as `restic restore`, plus 60 seconds.
   leader       No turn of the state thread may take 50 ms of CPU time while mock agents back up all volumes twice.
 
+With --against, it instead measures the snapshot pause and the backup time in turns with a release. Neither median may
+be over 10% worse.
+
 The data is random, and both repositories exist beforehand. Each result is a line of JSON. The exit status is 1 if a
 result exceeds its bound. This needs root."""
 
@@ -27,6 +30,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+import releases
+from backup_against import await_idle, compare_with_release
 from backup_targets import S3, Directory, Sftp, Target, fast_restic, seaweedfs
 from changing_host import stack_host_root
 from mock_backup_agent import MockBackupAgent
@@ -38,6 +43,7 @@ from turn_meter import TurnMeter
 PARTS = "backup", "incremental", "restore", "leader"
 TARGETS = {"s3": S3, "sftp": Sftp}
 TIME_RATIO, RESTORE_ALLOWANCE_S, UPLOAD_PERCENT, TURN_MS = 1.5, 60, 5, 50
+RELEASE_RATIO = 1.1
 HOSTS, FILES, MOCK_AGENTS = 3, 8, 16
 TIMEOUT_S = 900
 STACK = """
@@ -89,20 +95,8 @@ class Comparison:
     def _restic(self, *words: object) -> None:
         self.target.restic(self.key, "plain", "--quiet", *words)
 
-    def _await_idle(self) -> None:
-        """Retention and pruning follow each run, and must not slow down the next measurement."""
-        last_seen = time.monotonic()
-
-        def is_idle() -> bool:
-            nonlocal last_seen
-            if any(name.read_text() == "restic\n" for name in Path("/proc").glob("[0-9]*/comm")):
-                last_seen = time.monotonic()
-            return time.monotonic() - last_seen > 1
-
-        until("restic has exited", is_idle, TIMEOUT_S)
-
     def backup(self) -> Figure:
-        self._await_idle()
+        await_idle()
         plain = seconds_of(lambda: self._restic("backup", self.data))
         before = bytes_from_hosts()
         ours = seconds_of(lambda: self.bed.cli("backup", "run"))
@@ -113,10 +107,10 @@ class Comparison:
         with (self.data / "file-0").open("r+b") as file:
             file.seek(self.size // FILES // 3)
             file.write(os.urandom(self.size // 100))
-        self._await_idle()
+        await_idle()
         before = bytes_from_hosts()
         seconds = seconds_of(lambda: self.bed.cli("backup", "run"))
-        self._await_idle()
+        await_idle()
         percent = 100 * (bytes_from_hosts() - before) / self.size
         assert percent >= 1, "the backup did not upload the change"
         return Figure("uploaded_percent", percent, UPLOAD_PERCENT, {"conclave_s": seconds})
@@ -217,6 +211,10 @@ def load_leader(where: Path, volumes: int) -> Figure:
 
 def measure(where: Path, options: argparse.Namespace) -> Iterator[Figure]:
     """The leader's figure is CPU time, so that part can run while the hosts are being set up."""
+    if options.against:
+        for metric, ratio, details in compare_with_release(where, options.against, options.size, options.rounds):
+            yield Figure(metric, ratio, RELEASE_RATIO, details)
+        return
     with concurrent.futures.ThreadPoolExecutor() as pool:
         leader = pool.submit(load_leader, where / "leader", options.volumes) if "leader" in options.parts else None
         if set(options.parts) - {"leader"}:
@@ -234,15 +232,23 @@ def size_in_bytes(text: str) -> int:
 def main() -> int:
     parser = argparse.ArgumentParser("./dev bench backup", None, __doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("parts", nargs="*", default=PARTS, metavar="PART", help="the parts to run (default: all)")
-    parser.add_argument("--size", type=size_in_bytes, default="2G", help="the size of the data (default: 2G)")
+    parser.add_argument("--size", type=size_in_bytes, help="the size of the data (default: 2G; with --against, 100M)")
+    parser.add_argument("--against", metavar="BINARY|COMMIT", help="compare with this program or release instead")
+    parser.add_argument("--rounds", type=int, default=5, help="backups of each program, with --against (default: 5)")
     parser.add_argument("--target", choices=TARGETS, default="s3", help="the kind of server (default: s3)")
     parser.add_argument("--volumes", type=int, default=1000, help="the leader's number of volumes (default: 1000)")
     parser.add_argument("--json", action="store_true", help="has no effect, because the output is always JSON")
     options = parser.parse_args()
     if set(options.parts) - set(PARTS):
         parser.error(f"invalid part: choose from {', '.join(PARTS)}")
-    seaweedfs()
-    installed.prepare()
+    if options.rounds < 1:
+        parser.error("--rounds must be at least 1")
+    options.size = options.size or size_in_bytes("100M" if options.against else "2G")
+    if options.against:
+        options.against = releases.named(options.against)
+    else:
+        seaweedfs()
+        installed.prepare()
     failed = False
     for figure in measure(isolate("bench-backup"), options):
         numbers = {"value": figure.value, "bound": figure.bound, **figure.details}

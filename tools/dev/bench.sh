@@ -11,7 +11,7 @@ batch | output | deployment | nomad | swarm) ;;
 pause) prepare_scripts tests/bench/pause.py ;;
 backup)
     prepare_scripts tests/bench/backup.py
-    bash tools/dev/deps.sh hosts
+    [[ $* == *--against* ]] || bash tools/dev/deps.sh hosts
     ;;
 headline) build_preset dev commit_load ;;
 *) build_preset dev ;;
