@@ -38,7 +38,8 @@ enum {
     LAUNCH_ROUTED_PORT = 770 << 3,
     LAUNCH_REPORTS_UNOPENED = 830 << 3,
     LAUNCH_EXPOSED_PORT = 831 << 3,
-    LAUNCH_CPU_BINDING = 1240 << 3
+    LAUNCH_CPU_BINDING = 1240 << 3,
+    LAUNCH_SAVED_IMAGE = 1590 << 3 | 2
 };
 
 #define CLUSTER_ID_BYTES 16
@@ -102,12 +103,12 @@ static uint8_t *task_put(uint8_t *p, const Conclave__Link__LaunchTask *task, con
 static size_t launch_bound(const Conclave__Link__Launch *l, size_t resources_len) {
     size_t bound = FIXED_MAX + 2 * resources_len + text_size(l->tasks[0]->task_id) + l->tasks[0]->info.len +
                    text_size(l->framework_id) + text_size(l->user) + text_size(l->role) + text_size(l->framework_name) +
-                   text_size(l->image_digest) + message_size(l->attachment);
+                   text_size(l->image_digest) + text_size(l->saved_image) + message_size(l->attachment);
     for (size_t i = 0; i < l->n_volumes; i++)
         bound += CANONICAL_FIELD_MAX + message_size(l->volumes[i]);
     for (size_t i = 0; i < l->n_storage; i++)
         bound += CANONICAL_FIELD_MAX + message_size(l->storage[i]);
-    bound += (l->n_routed_ports + l->n_exposed_ports + 2) * CANONICAL_FIELD_MAX;
+    bound += (l->n_routed_ports + l->n_exposed_ports + 3) * CANONICAL_FIELD_MAX;
     return bound + (l->has_framework_info ? l->framework_info.len : 0);
 }
 
@@ -146,6 +147,7 @@ int order_launch_encode(const Conclave__Link__Launch *launch, const struct resou
     for (size_t i = 0; i < launch->n_exposed_ports; i++)
         p = canonical_put_number(p, LAUNCH_EXPOSED_PORT, launch->exposed_ports[i]);
     if (launch->has_cpu_binding) p = canonical_put_number(p, LAUNCH_CPU_BINDING, launch->cpu_binding != 0);
+    p = text_put(p, LAUNCH_SAVED_IMAGE, launch->saved_image);
     CHECK((size_t)(p - begin) <= bound);
     ret->len += (size_t)(p - begin);
     return 0;

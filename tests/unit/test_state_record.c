@@ -151,6 +151,7 @@ static void staging_fields_set(struct state *state) {
     struct secret *secret = secret_put(state, ++state->secret_last);
     image->ticket = secret->ticket = 1;
     image->untagged = true;
+    text_set(&image->source, "nginx:1");
     state->tenant_left_wall_ms = state->has_had_proxy = true;
 }
 
@@ -196,7 +197,7 @@ static void backup_fields_set(struct state *state) {
     text_set(&evicted->role, "shop");
     text_set(&evicted->name, "rows");
     text_set(&evicted->machine, "a1");
-    target->recovery_evicts = target->adopts_pins = true;
+    target->recovery_evicts = target->adopts_pins = target->pulled_images = true;
     target->pins_upload = 1;
     text_set(&r->slowness, "a sparse file");
 }

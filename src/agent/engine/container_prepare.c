@@ -175,6 +175,7 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
                                           .subpaths = labels.subpaths,
                                           .docker_process = labels.docker_process,
                                           .image_digest = launch->order->image_digest,
+                                          .saved_image = launch->order->saved_image,
                                           .attachment = p->task->attachment,
                                           .image_scope = p->on->role_pulls ? launch->role : NULL,
                                           .disk_promised_bytes = p->on->disk_promised_bytes,

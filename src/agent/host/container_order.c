@@ -61,6 +61,7 @@ static void host_describe(const struct container_order *o, struct arena *arena, 
     m->image_scope = lend(o->image_scope);
     m->has_root_right = m->root_right = o->root_right;
     m->image_digest = lend(o->image_digest);
+    m->saved_image = lend(o->saved_image);
     m->has_address = o->attachment != NULL;
     m->address = o->attachment ? o->attachment->address : 0;
     m->has_guest = m->guest = o->attachment && o->attachment->guest;

@@ -27,6 +27,7 @@ struct container_order { /* all borrowed; paths are absolute */
     uint64_t cards;                                   /* task/gpus.h */
     const char *image_scope;                          /* whose credentials the pull uses; NULL: the agent's */
     const char *image_digest;                         /* NULL: any build will do */
+    const char *saved_image;                          /* as in the Launch; may be NULL */
     const Conclave__Networks__Attachment *attachment; /* NULL: it is on no network of a stack */
     uint64_t disk_bytes;                              /* 0: the task asked for none */
     uint64_t disk_promised_bytes;                     /* to other tasks */

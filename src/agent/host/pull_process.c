@@ -29,7 +29,7 @@ struct pull_process {
     uv_process_t process;
     pull_done_fn *done; /* NULL after pull_process_free */
     void *ctx;
-    bool running;
+    bool running, saves;
     int dir_fd, errors_fd;
     int locks_fd; /* shared with the preparer, so its read locks on the image outlive it */
     char directory[PATH_MAX];
@@ -85,7 +85,7 @@ static void on_exited(uv_process_t *process, int64_t status, int signal) {
     } else {
         (void)text_file_read(p->dir_fd, PREPARER_DIGEST, text, sizeof text);
     }
-    files_remove(p);
+    if (result != PULL_DONE || !p->saves) files_remove(p);
     if (result != PULL_DONE) descriptor_close(&p->locks_fd); /* It may still hold write locks. */
     if (p->done)
         p->done(p->ctx, result, text);
@@ -98,6 +98,10 @@ void pull_process_progress(const struct pull_process *p, char ret[PULL_MESSAGE_B
     int fd = p->running ? openat(p->dir_fd, PREPARER_PROGRESS, O_RDONLY | O_CLOEXEC) : -1;
     if (fd >= 0) last_line_read(fd, ret, PULL_MESSAGE_BYTES);
     descriptor_close(&fd);
+}
+
+const char *pull_process_directory(const struct pull_process *p) {
+    return p->directory;
 }
 
 /* The name is random, because the preparer of a crashed agent may still be running. */
@@ -134,7 +138,8 @@ static int order_write(const struct pull_process *p, const struct pull_host *hos
                                           .confined = request->confined,
                                           .image_check = request->health_check ? "" : NULL,
                                           .image_scope = request->has_credentials ? request->role : NULL,
-                                          .image_digest = request->digest};
+                                          .image_digest = request->digest,
+                                          .saved_image = request->saved_image};
     struct arena arena;
     struct buf file;
     arena_init(&arena, ORDER_BYTES_MAX);
@@ -158,8 +163,9 @@ static int credentials_open(const ProtobufCBinaryData *parcel) {
 
 static int preparer_spawn(struct pull_process *p, uv_loop_t *loop, const Conclave__Images__PullRequest *request,
                           int program_fd, int secrets_fd) {
-    char program[32], check[] = "check", pull[] = "pull";
-    char *argv[] = {(char[]){"conclave-prepare"}, request->check ? check : pull, request->image, NULL};
+    char program[32], check[] = "check", pull[] = "pull", save[] = "save";
+    char *mode = request->saves ? save : pull;
+    char *argv[] = {(char[]){"conclave-prepare"}, request->check ? check : mode, request->image, NULL};
     char *env[] = {crash_point_variable(), NULL};
     uv_stdio_container_t stdio[] = {[STDERR_FILENO] = {.flags = UV_INHERIT_FD, .data.fd = p->errors_fd},
                                     [PREPARER_FD_PROGRAM] = {.flags = UV_INHERIT_FD, .data.fd = program_fd},
@@ -183,7 +189,8 @@ int pull_process_start(const struct pull_host *host, const Conclave__Images__Pul
                        void *ctx, struct pull_process **ret, struct err *err) {
     struct pull_process *p = malloc(sizeof *p);
     if (!p) return err_set(err, ERR_NOMEM, "out of memory");
-    *p = (struct pull_process){.done = done, .ctx = ctx, .dir_fd = -1, .errors_fd = -1, .locks_fd = -1};
+    *p = (struct pull_process){
+        .done = done, .ctx = ctx, .saves = request->saves, .dir_fd = -1, .errors_fd = -1, .locks_fd = -1};
     int program_fd = preparer_image_open();
     int secrets_fd = program_fd < 0 ? -1 : credentials_open(&request->credentials);
     int rc = secrets_fd < 0 ? err_sys(err, errno, "loading the preparer") : files_open(p, host->work, err);

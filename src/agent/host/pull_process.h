@@ -31,6 +31,8 @@ typedef void pull_done_fn(void *ctx, enum pull_result result, const char *text);
 int pull_process_start(const struct pull_host *host, const Conclave__Images__PullRequest *request, pull_done_fn *done,
                        void *ctx, struct pull_process **ret, struct err *err);
 void pull_process_progress(const struct pull_process *p, char ret[PULL_MESSAGE_BYTES]);
+/* After a request that `saves`, this path has the files of agent/images/transfer.h until the process is freed. */
+const char *pull_process_directory(const struct pull_process *p);
 /* Kills a running pull. A pulled image is protected from eviction until this call. Accepts NULL. */
 void pull_process_free(struct pull_process *p);
 /* Removes the working directories that a crashed agent has left. */

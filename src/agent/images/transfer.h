@@ -28,7 +28,7 @@ int image_export_start(const struct image_transfer *t, struct arena *arena, stru
  * missing. */
 int image_export_confirm(const struct image_transfer *t, struct err *err);
 
-/* Stores the image from an untrusted directory that nothing writes to. The path is relative to the work directory. */
+/* Stores the image from an untrusted directory that nothing writes to. A relative path is in the work directory. */
 int image_import_start(const struct image_transfer *t, const char *directory, struct err *err);
 
 #endif

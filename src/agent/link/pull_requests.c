@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/engine/engine.h"
+#include "agent/images/transfer.h"
 #include "base/clock.h"
 #include "base/hash.h"
 #include "conclave/secrets.pb-c.h"
@@ -34,9 +35,12 @@ struct request {
     Conclave__Images__PullStatus__State state;
     struct pull_process *process; /* while it runs, and while the image is ready */
     unsigned failures;
-    bool is_check;
+    bool is_check, saves;
+    bool is_importing; /* `import` is in use, and frees the request if it is canceled */
+    struct image_transfer import;
     uint64_t requested_ms, retry_ms;
     char digest[IMAGE_DIGEST_TEXT], message[PULL_MESSAGE_BYTES];
+    char role[];
 };
 
 static uint64_t text_hash(const char *text) {
@@ -44,8 +48,10 @@ static uint64_t text_hash(const char *text) {
 }
 
 static void request_free(struct request *request) {
+    if (!request->import.cancelled) queue_remove(&request->in_all);
+    request->import.cancelled = true;
+    if (request->is_importing) return;
     pull_process_free(request->process);
-    queue_remove(&request->in_all);
     free(request);
 }
 
@@ -65,8 +71,7 @@ static void state_set(struct request *request, Conclave__Images__PullStatus__Sta
     (void)snprintf(request->message, sizeof request->message, "%s", message);
 }
 
-static void on_pulled(void *ctx, enum pull_result result, const char *text) {
-    struct request *request = ctx;
+static void result_take(struct request *request, enum pull_result result, const char *text) {
     if (result == PULL_DONE) {
         state_set(request, STATUS(READY), "");
         (void)snprintf(request->digest, sizeof request->digest, "%s", text);
@@ -83,11 +88,44 @@ static void on_pulled(void *ctx, enum pull_result result, const char *text) {
         state_set(request, result == PULL_INVALID ? STATUS(INVALID) : STATUS(UNFIT), text);
     else if (request->is_check)
         state_set(request, STATUS(SKIPPED), text);
+    else if (result == PULL_NO_SPACE && request->saves)
+        state_set(request, STATUS(FAILED), text);
     else if (result == PULL_NO_SPACE)
         state_set(request, STATUS(SKIPPED), "the machine does not have enough space for both images");
     else if (result == PULL_FAILED || request->failures > INTERRUPTIONS_MAX)
         state_set(request, STATUS(FAILED), text);
     status_send(request);
+}
+
+static void on_imported(void *ctx, const struct err *err) {
+    struct request *request = ctx;
+    char digest[IMAGE_DIGEST_TEXT];
+    request->is_importing = false;
+    memcpy(digest, request->digest, sizeof digest);
+    if (request->import.cancelled)
+        request_free(request);
+    else
+        result_take(request, err->code ? PULL_FAILED : PULL_DONE, err->code ? err->text : digest);
+}
+
+static int import_start(struct request *request, const char *digest, struct err *err) {
+    struct images *images = request->owner->images;
+    if (!images || !image_digest_valid(digest)) return err_set(err, ERR_INVALID, "the agent cannot store this image");
+    memcpy(request->digest, digest, sizeof request->digest);
+    request->import = (struct image_transfer){
+        .images = images, .role = request->role, .digest = request->digest, .on_done = on_imported, .ctx = request};
+    int rc = image_import_start(&request->import, pull_process_directory(request->process), err);
+    request->is_importing = rc == 0;
+    return rc;
+}
+
+static void on_pulled(void *ctx, enum pull_result result, const char *text) {
+    struct request *request = ctx;
+    struct err err = {0};
+    if (result != PULL_DONE || !request->saves)
+        result_take(request, result, text);
+    else if (import_start(request, text, &err) != 0)
+        result_take(request, PULL_FAILED, err.text);
 }
 
 static void pull_start(struct request *request, const Conclave__Images__PullRequest *wanted) {
@@ -135,14 +173,16 @@ void pull_requests_tick(struct pull_requests *r) {
 }
 
 static struct request *request_new(struct pull_requests *r, const Conclave__Images__PullRequest *wanted) {
-    struct request *request = malloc(sizeof *request);
+    struct request *request = malloc(sizeof *request + strlen(wanted->role) + 1);
     if (!request) return NULL;
     *request = (struct request){.owner = r,
                                 .id = wanted->id,
                                 .is_check = wanted->check != NULL,
+                                .saves = wanted->saves && !wanted->check,
                                 .role_hash = text_hash(wanted->role),
                                 .image_hash = text_hash(wanted->image),
                                 .state = STATUS(PULLING)};
+    memcpy(request->role, wanted->role, strlen(wanted->role) + 1);
     queue_push(&r->all, &request->in_all);
     return request;
 }
@@ -216,6 +256,7 @@ int pull_requests_check_order(void *engine, const Conclave__Images__PullRequest 
                             .tasks = &task,
                             .task_n = 1};
     order.image_digest = request->digest;
+    order.saved_image = request->saved_image;
     arena_init(&launch.arena, ARENA_BYTES);
     task.info = protobuf_load(&mesos__v1__task_info__descriptor, check->task.data, check->task.len, &launch.arena);
     bool role_pulls = has_registry_credentials(request, &launch.arena);
@@ -225,9 +266,10 @@ int pull_requests_check_order(void *engine, const Conclave__Images__PullRequest 
     return rc;
 }
 
-void pull_requests_open(struct pull_requests *r, const struct pull_host *host, int work_fd,
+void pull_requests_open(struct pull_requests *r, const struct pull_host *host, int work_fd, struct images *images,
                         struct master_link *masters) {
     r->host = *host;
+    r->images = images;
     r->masters = masters;
     queue_init(&r->all);
     if (host->containers) pull_processes_clean(work_fd);

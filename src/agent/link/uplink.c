@@ -241,7 +241,7 @@ int uplink_connect(struct uplink *u, struct engine *engine, struct volumes *volu
     leases_init(&u->leases, net_loop(o->net), u->masters, engine);
     uv_loop_t *work_loop = o->work_loop ? o->work_loop : net_loop(o->net);
     const struct pull_host pull_host = {work_loop, o->containers, o->store->work, pull_requests_check_order, engine};
-    pull_requests_open(&u->pulls, &pull_host, o->store->work_fd, u->masters);
+    pull_requests_open(&u->pulls, &pull_host, o->store->work_fd, o->images, u->masters);
     if (o->tls) u->permits = permits_new(work_loop, u->masters, o->on_permit, o->ctx);
     if (o->renewed) renewal_init(&u->renewal, o->renewed, o->tls, u->masters);
     return 0;

@@ -70,6 +70,10 @@ static void setback_write(const char *key, struct setback *s) {
     (void)close(dir_fd);
 }
 
+static bool is_pausing(const struct setback *s) {
+    return clock_wall_ms() - s->failed_ms < s->pause_ms;
+}
+
 static void setback_wait(const struct job *job, const struct setback *s) {
     uint64_t passed_ms = clock_wall_ms() - s->failed_ms;
     if (passed_ms >= s->pause_ms) return;
@@ -87,12 +91,16 @@ static uint64_t pause_after(const struct failure *f, uint32_t count) {
 
 void attempts_await_server(const struct attempts *a) {
     const struct setback of_server = setback_read(a->server_key);
-    setback_wait(a->job, &of_server);
+    if (!a->has_fallback) setback_wait(a->job, &of_server);
 }
 
 int attempts_run(const struct attempts *a, struct err *err) {
     struct setback last = setback_read(a->key);
     if (last.final && last.failed_ms > a->since_ms) return err_set(err, last.err.code, "%s", last.err.text);
+    if (a->has_fallback) {
+        const struct setback pause = is_pausing(&last) ? last : setback_read(a->server_key);
+        if (is_pausing(&pause)) return err_set(err, pause.err.code, "%s", pause.err.text);
+    }
     for (unsigned made = 1;; made++) {
         struct failure failure = {FAILURE_OWN, 0};
         setback_wait(a->job, &last);
@@ -107,6 +115,6 @@ int attempts_run(const struct attempts *a, struct err *err) {
         last.err = *err;
         setback_write(a->key, &last);
         if (failure.kind == FAILURE_THROTTLED) setback_write(a->server_key, &last);
-        if (last.final) return rc;
+        if (last.final || a->has_fallback) return rc;
     }
 }

@@ -27,6 +27,7 @@ struct attempts {
     const char *key;        /* of what is wanted, whose lock the caller holds; NULL: no other task shares it */
     const char *server_key; /* under which throttling is noted for what this client gets from the server, or NULL */
     uint64_t since_ms;      /* wall time at which the caller began to wait for the lock */
+    bool has_fallback;      /* the caller has another source, so nothing is repeated or waited for */
     int (*attempt)(void *ctx, struct failure *ret_failure, struct err *err);
     void *ctx;
 };

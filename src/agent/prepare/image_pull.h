@@ -40,6 +40,8 @@ struct pull {
     const char *path;       /* of an image on disk, without links */
     const char *pin;        /* the digest that it must have, or NULL */
     const char *key, *tmp;  /* of what is wanted */
+    bool saves;             /* image_store_save */
+    bool has_fallback;      /* a failure is not retried, because the cluster has saved the image */
 
     char digest[IMAGE_DIGEST_TEXT]; /* that the name has at its source, which may be an index's; "": not known */
     const char *entry;              /* its key in the store, after the digest of the manifest that has really arrived */
@@ -58,6 +60,8 @@ struct pull {
 
 /* ---- image_registry.c, image_disk.c and image_pushed.c: each uses an entry, and sets `entry` ---- */
 int registry_pull(struct pull *p, struct err *err);
+/* Implements image_store_save. It sets `digest` instead of `entry`. */
+int registry_save(struct pull *p, struct err *err);
 /* Tells by its text whether an error of registry_pull may pass. */
 enum failure_kind registry_failure(const struct err *err);
 int disk_pull(struct pull *p, struct err *err);

@@ -72,18 +72,24 @@ static const char *key_of(const struct pull *p) {
     return pull_key(p, is_scout(p->job) ? text_of("scout %s", p->source) : p->source);
 }
 
+static int source_pull(struct pull *p, struct err *err) {
+    if (p->repository) return p->saves ? registry_save(p, err) : registry_pull(p, err);
+    return p->path ? disk_pull(p, err) : pushed_pull(p, err);
+}
+
 static int attempt(void *ctx, struct failure *ret_failure, struct err *err) {
     struct pull *p = ctx;
     uint64_t fresh_until_ms = clock_wall_ms() + LOOK_UP_SHARED_MS;
     *p->digest = '\0';
     p->repaired = false;
-    int rc = p->repository ? registry_pull(p, err) : p->path ? disk_pull(p, err) : pushed_pull(p, err);
+    int rc = source_pull(p, err);
     if (rc && disk_room_lacked(err)) return rc; /* The next task may find room. */
     if (rc) {
         ret_failure->kind = p->repaired ? FAILURE_PASSING : p->repository ? registry_failure(err) : FAILURE_LASTING;
         if (ret_failure->kind == FAILURE_THROTTLED) return err_wrap(err, "%s", pull_limit_text(p->job));
         return rc;
     }
+    if (p->saves) return 0;
     uint64_t now_ms = clock_wall_ms();
     if (*p->digest && !p->pin) rc = pull_name_set(p, pull_build_key(p, p->digest), now_ms, err);
     if (rc == 0 && is_scout(p->job) && faccessat(p->cache.dir_fd, pull_key(p, p->source), F_OK, 0) != 0)
@@ -99,6 +105,7 @@ static int pull_once(struct pull *p, const char *store, bool fresh, struct err *
                                       .key = failure_key,
                                       .server_key = p->repository ? registry_key(p->job) : NULL,
                                       .since_ms = clock_wall_ms(),
+                                      .has_fallback = p->has_fallback,
                                       .attempt = attempt,
                                       .ctx = p};
     attempts_await_server(&attempts);
@@ -133,21 +140,67 @@ static const struct job *job_scoped(const struct job *job) {
     return &scoped;
 }
 
-int image_store_get(const struct job *job, const char **ret_path, struct err *err) {
-    struct pull p = {.job = job_scoped(job)};
-    const char *store = text_of("%s/" CACHE_DIRECTORY "/images", job->order->work);
-    int rc = cache_open("images", PREPARER_FD_LOCKS, job->order->image_store_bytes, &p.cache, err);
-    if (rc == 0) rc = source_find(&p, err);
+static const char *store_of(const struct job *job) {
+    return text_of("%s/" CACHE_DIRECTORY "/images", job->order->work);
+}
+
+static int pull_open(struct pull *p, struct err *err) {
+    int rc = cache_open("images", PREPARER_FD_LOCKS, p->job->order->image_store_bytes, &p->cache, err);
+    if (rc == 0) rc = source_find(p, err);
     if (rc) return rc;
-    bool fresh = !p.pin && (job->request.force_pull || !p.repository);
-    p.key = key_of(&p);
-    p.tmp = text_of("%s.tmp", p.key);
-    if (fresh || !pull_name_use(&p, p.key, 0) || pull_lacks_original(&p)) rc = pull_once(&p, store, fresh, err);
-    while (rc && !p.rejected_by_agent && job_room_made(job, p.cache.dir_fd, err))
-        rc = pull_once(&p, store, fresh, err);
-    if (rc == 0) rc = digest_tell(&p, fresh, err);
-    if (rc == 0) *ret_path = text_of("%s/%s", store, p.entry);
+    p->key = p->saves ? pull_key(p, text_of("save %s", p->source)) : key_of(p);
+    p->tmp = text_of("%s.tmp", p->key);
+    return 0;
+}
+
+static int pull_with_room(struct pull *p, bool fresh, struct err *err) {
+    int rc = pull_once(p, store_of(p->job), fresh, err);
+    while (rc && !p->rejected_by_agent && job_room_made(p->job, p->cache.dir_fd, err))
+        rc = pull_once(p, store_of(p->job), fresh, err);
     return rc;
+}
+
+static int entry_get(struct pull *p, const char **ret_path, struct err *err) {
+    bool fresh = !p->pin && (p->job->request.force_pull || !p->repository);
+    int rc = fresh || !pull_name_use(p, p->key, 0) || pull_lacks_original(p) ? pull_with_room(p, fresh, err) : 0;
+    if (rc == 0) rc = digest_tell(p, fresh, err);
+    if (rc == 0) *ret_path = text_of("%s/%s", store_of(p->job), p->entry);
+    return rc;
+}
+
+/* The saved image is unpacked in the scope of the role's pushed images, even if the task has no credentials. In the
+ * agent's scope, other roles could use what was saved with this role's credentials. */
+static bool fallback_open(const struct pull *p, struct pull *ret) {
+    static struct job job;
+    const char *saved = p->job->order->saved_image, *digest = image_is_pushed(saved) ? strchr(saved, '@') : NULL;
+    if (!p->repository || !digest || (p->pin && strcmp(p->pin, digest + 1) != 0)) return false;
+    job = *p->job;
+    job.request.image = saved;
+    *ret = (struct pull){.job = job_scoped(&job)};
+    return pull_open(ret, &(struct err){0}) == 0;
+}
+
+/* Once the saved image is unpacked, later tasks do not wait for an unreachable registry again. */
+int image_store_get(const struct job *job, const char **ret_path, struct err *err) {
+    struct pull p = {.job = job_scoped(job)}, saved;
+    int rc = pull_open(&p, err);
+    if (rc) return rc;
+    p.has_fallback = fallback_open(&p, &saved);
+    if (p.has_fallback && p.pin && pull_name_use(&saved, saved.key, 0)) return entry_get(&saved, ret_path, err);
+    rc = entry_get(&p, ret_path, err);
+    if (rc == 0 || !p.has_fallback || disk_room_lacked(err)) return rc;
+    const struct err of_registry = *err;
+    *err = (struct err){0};
+    rc = entry_get(&saved, ret_path, err);
+    return rc ? err_wrap(err, "%.120s; its saved copy has also failed", of_registry.text) : 0;
+}
+
+int image_store_save(const struct job *job, struct err *err) {
+    struct pull p = {.job = job, .saves = true};
+    int rc = pull_open(&p, err);
+    if (rc == 0 && !p.repository) rc = err_set(err, ERR_INVALID, "only an image from a registry can be saved");
+    if (rc == 0) rc = pull_with_room(&p, true, err);
+    return rc ? rc : digest_tell(&p, true, err);
 }
 
 /* ---- pruning ---- */

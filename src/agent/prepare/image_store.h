@@ -17,6 +17,9 @@
 /* Returns the absolute path of the entry with the job's image. The entry stays as long as the shim lives. If the
  * image was looked up or has a given digest, the container's directory gets PREPARER_DIGEST. */
 int image_store_get(const struct job *job, const char **ret_path, struct err *err);
+/* Downloads the job's registry image into the job's directory, as the files of agent/images/transfer.h, and writes
+ * PREPARER_DIGEST. */
+int image_store_save(const struct job *job, struct err *err);
 /* Removes the images that no task uses, but for those that `kept` names. That list ends with NULL. */
 int image_store_prune(char *const *kept, struct err *err);
 

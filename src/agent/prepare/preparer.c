@@ -3,8 +3,9 @@
  * `conclave-prepare release` gives back its network. `conclave-prepare prune IMAGE...` runs in the directory of the
  * caches, and removes all other images that no task uses. `conclave-prepare shrink BYTES` runs there too, removes the
  * oldest of the images and files that no task uses, and fails if there are none. `conclave-prepare pull IMAGE` runs
- * beside an order, and only gets that image into the store. `conclave-prepare check` runs there too, and looks for
- * reasons why the task of that order cannot start.
+ * beside an order, and only gets that image into the store. `conclave-prepare save IMAGE` downloads it into the working
+ * directory instead. `conclave-prepare check` runs there too, and looks for reasons why the task of that order cannot
+ * start.
  *
  * It works with two mount namespaces. The task's view hides the work directory and the host's /tmp, and the fetcher
  * runs there. The host's view has those covers removed, and images and volumes are opened there. The shim ends up with
@@ -254,17 +255,17 @@ static int prune(struct job *job, char *const *kept, struct err *err) {
     return image_store_prune(kept, err);
 }
 
-/* Gets an image into the store without a shim. */
+/* Gets an image into the store without a shim. Without `ret_entry`, it saves the image instead. */
 static int image_get_early(struct job *job, const char **ret_entry, struct err *err) {
     job->optional = true;
     tools_die_with_parent();
     const char *caches = text_of("%s/" CACHE_DIRECTORY, job->order->work);
     if (dup2(open(caches, O_RDONLY | O_DIRECTORY | O_CLOEXEC), PREPARER_FD_CACHE) < 0)
         return err_sys(err, errno, "opening the caches");
-    return image_store_get(job, ret_entry, err);
+    return ret_entry ? image_store_get(job, ret_entry, err) : image_store_save(job, err);
 }
 
-static int pull(struct job *job, const char *image, struct err *err) {
+static int pull(struct job *job, const char *image, bool saves, struct err *err) {
     const char *entry;
     int rc = job_open(job, err);
     if (rc == 0) rc = secrets_read(job, err);
@@ -273,7 +274,7 @@ static int pull(struct job *job, const char *image, struct err *err) {
     job->request.force_pull = job->order->image_digest && !*job->order->image_digest;
     job->request.image = image;
     stack_verify_layers();
-    rc = image_get_early(job, &entry, err);
+    rc = image_get_early(job, saves ? NULL : &entry, err);
     if (rc == 0 || !disk_room_lacked(err)) return rc;
     (void)dprintf(STDERR_FILENO, "%s\n", err->text);
     _exit(PREPARER_EXIT_NO_SPACE);
@@ -333,7 +334,8 @@ int main(int argc, char **argv) {
     (void)umask(022);
     if (argc > 1 && !strcmp(argv[1], "release")) job_exit(&p.job, release(&p.job, &err), &err);
     if (argc > 1 && !strcmp(argv[1], "prune")) job_exit(&p.job, prune(&p.job, argv + 2, &err), &err);
-    if (argc > 2 && !strcmp(argv[1], "pull")) job_exit(&p.job, pull(&p.job, argv[2], &err), &err);
+    if (argc > 2 && !strcmp(argv[1], "pull")) job_exit(&p.job, pull(&p.job, argv[2], false, &err), &err);
+    if (argc > 2 && !strcmp(argv[1], "save")) job_exit(&p.job, pull(&p.job, argv[2], true, &err), &err);
     if (argc > 1 && !strcmp(argv[1], "check")) job_exit(&p.job, check(&p, &err), &err);
     if (argc > 2 && !strcmp(argv[1], "shrink")) shrink(strtoull(argv[2], NULL, 10));
     int rc = prepare(&p, &err);

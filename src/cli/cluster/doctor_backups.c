@@ -8,7 +8,9 @@
 #define IMAGES_NAMED 10
 
 static void images_note(const BackupStatus *status, struct findings *f) {
-    static const char advice[] = "keep the registry available, or store the image with conclave image push";
+    const char *advice = status->pulled_images
+                             ? "run conclave backup run, which saves the image or reports why it cannot"
+                             : "run conclave backup setup --pulled-images, or store the image with conclave image push";
     size_t count = 0;
     for (size_t i = 0; i < status->n_dependencies; i++) {
         const Conclave__BackupApi__Dependency *d = status->dependencies[i];

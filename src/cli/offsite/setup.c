@@ -29,7 +29,7 @@ struct setup {
     struct target_input input;
     const char *schedule;
     uint64_t last, daily, weekly, monthly;
-    bool append_only, prune, no_run, yes, take_over;
+    bool append_only, prune, no_run, yes, take_over, pulled_images, no_pulled_images;
 
     Conclave__BackupApi__Setup body;
     Conclave__Backup__Retention retention;
@@ -55,6 +55,8 @@ static int request_prepare(struct setup *s, const char *url) {
     const struct backup_credential_files *files = &s->input.files;
     if (s->append_only && s->prune)
         return err_set(&c->err, ERR_INVALID, "--append-only and --prune cannot be combined");
+    if (s->pulled_images && s->no_pulled_images)
+        return err_set(&c->err, ERR_INVALID, "--pulled-images and --no-pulled-images cannot be combined");
     if (!url && (files->ssh_key || files->known_hosts || files->ca_certificate))
         return err_set(&c->err, ERR_INVALID, "to replace credentials, specify the URL and all of its credentials");
     conclave__backup_api__setup__init(&s->body);
@@ -69,6 +71,8 @@ static int request_prepare(struct setup *s, const char *url) {
     s->body.schedule = s->schedule ? schedule_expand(&c->arena, s->schedule) : NULL;
     s->body.has_append_only = s->append_only || s->prune;
     s->body.append_only = s->append_only;
+    s->body.has_pulled_images = s->pulled_images || s->no_pulled_images;
+    s->body.pulled_images = s->pulled_images;
     s->body.has_delete_expired = s->body.delete_expired = s->yes;
     s->body.has_take_over = s->body.take_over = s->take_over;
     if (!url) return 0;
@@ -264,6 +268,8 @@ int backup_setup_main(int argc, char **argv) {
          "number of monthly backups to keep (default: 6)"},
         {"append-only", FLAG_BOOL, &s.append_only, .help = "never delete backups, for a target that forbids deletion"},
         {"prune", FLAG_BOOL, &s.prune, .help = "undo --append-only, and delete expired backups again"},
+        {"pulled-images", FLAG_BOOL, &s.pulled_images, .help = "also back up the registry images of services and jobs"},
+        {"no-pulled-images", FLAG_BOOL, &s.no_pulled_images, .help = "undo --pulled-images"},
         {"yes,y", FLAG_BOOL, &s.yes, .help = "do not ask before a lower retention deletes backups"},
         {"take-over", FLAG_BOOL, &s.take_over, .help = "take the target back from a cluster that was restored from it"},
         {"no-run", FLAG_BOOL, &s.no_run, .help = "leave the first backup of the volumes to the schedule"},

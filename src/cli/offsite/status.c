@@ -29,8 +29,8 @@ static void target_print(const struct service_client *c, const BackupStatus *sta
                     keep->daily, keep->weekly, keep->monthly);
     service_say(c, "state       %s%s", backup_state_summary(status, line),
                 target->run > target->finished_run && !status->suspended ? "; a backup is running" : "");
-    service_say(c, "images      %" PRIu64 " backed up, %" PRIu64 " pending", target->images_backed_up,
-                target->images_pending);
+    service_say(c, "images      %" PRIu64 " backed up, %" PRIu64 " pending%s", target->images_backed_up,
+                target->images_pending, status->pulled_images ? "; registry images are included" : "");
 }
 
 static const char *kind_cell(const void *row, char ret[CELL_BYTES]) {

@@ -185,14 +185,24 @@ static int services_test(struct test *t) {
     return rc;
 }
 
-/* A machine that has an image does not ask its registry, so a test says nothing about the registry. */
+static bool image_has_backup(const BackupStatus *status, const char *image) {
+    for (size_t i = 0; i < status->n_dependencies; i++)
+        if (!strcmp(status->dependencies[i]->name, image)) return false;
+    return status->pulled_images && !status->dependencies_left_out;
+}
+
+/* The machine uses an image that it or the cluster already has, so a test says nothing about the image's source. */
 static void images_note(const struct test *t) {
     for (size_t i = 0; i < t->stack.count; i++) {
         const char *image = t->stack.services[i].put.spec->image;
-        bool is_noted = !image || image_is_pushed(image);
+        bool is_noted = !image;
         for (size_t k = 0; k < i && !is_noted; k++)
             is_noted = t->stack.services[k].put.spec->image && !strcmp(t->stack.services[k].put.spec->image, image);
-        if (!is_noted)
+        if (is_noted) continue;
+        if (image_is_pushed(image) || image_has_backup(t->status, image))
+            stack_report("note: this test does not fetch image %s from the backups, because the cluster stores it",
+                         image);
+        else
             stack_report("note: image %s is not in the backups, and this test may use a cached copy; a restore on "
                          "other machines needs its registry",
                          image);

@@ -8,6 +8,7 @@
 #include "mesos/v1/mesos.pb-c.h"
 #include "scheduler/agents/images.h"
 #include "scheduler/agents/private.h"
+#include "scheduler/state/backups/saved_images.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/services/stacks.h"
 #include "wire/protobuf.h"
@@ -72,6 +73,11 @@ bool agents_image_has_task(struct agents *a, const struct image *image) {
 static unsigned version_note(struct agents *a, const struct version *v, uint64_t *cursor) {
     struct pushed_reference reference;
     *cursor = v ? v->number : 0;
+    if (v && spec_saved_digest(a->lead->state, v->parsed, version_pin(v))) {
+        const struct image *saved = version_saved_image(a->lead->state, v);
+        if (saved) agents_image_soft(a, saved->number)->named = true;
+        return NAMING_WORK;
+    }
     if (!v || !spec_names_image(v->parsed, v->digest, &reference)) return 0;
     return name_note(a, version_role(a->lead->state, v), &reference);
 }

@@ -43,6 +43,7 @@ struct user_pull { /* a pull that belongs to no service version */
     const char *digest;            /* empty: resolve the tag */
     const struct service *service; /* whose machine is preferred, or NULL */
     const char *checked_name;      /* the service name for a start check after the pull; NULL: no check */
+    bool saves;                    /* store the image like a pushed one, instead of unpacking it */
 };
 
 struct prepull;

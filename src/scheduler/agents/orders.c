@@ -14,6 +14,7 @@
 #include "scheduler/node/authenticate.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/agents/volume_orders.h"
+#include "scheduler/state/backups/saved_images.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/obligations.h"
@@ -276,6 +277,8 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     launch.framework_info = (ProtobufCBinaryData){.len = f->info.len, .data = f->info.data};
     rights_tell(a->lead, f, task, &launch);
     if (version && version->pins) launch.image_digest = version->digest; /* "": this copy is to look it up */
+    char saved[PUSHED_REFERENCE_BYTES];
+    if (version) launch.saved_image = saved_image_reference(version_saved_image(a->lead->state, version), saved);
     launch.has_all_networks = launch.all_networks = version && version->parsed->all_networks;
     launch.storage = storage_count ? version->parsed->storage : NULL;
     launch.n_storage = storage_count;

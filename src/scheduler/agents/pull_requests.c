@@ -13,6 +13,7 @@
 #include "scheduler/planner/copy_launch.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/weight.h"
+#include "scheduler/state/backups/saved_images.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/agents/secret_payload.h"
@@ -74,11 +75,16 @@ static bool has_invalid_host_name(const Conclave__Services__Spec *spec) {
     return name && *name && !strstr(name, "{{") && !container_name_valid(name, "._-", 64);
 }
 
-/* The pull has the same permissions and credentials as the launch of a copy (orders.c). */
+/* The pull has the same permissions and credentials as the launch of a copy (orders.c). Every user of the role can run
+ * a saved image, so that one is pulled without the logins of the host. A user who resolves a tag wants the registry. */
 static void request_send(struct agents *a, const struct agent_link *l, struct prepull *pull,
                          const Conclave__Services__Spec *spec, const char *role, const char *digest,
                          Conclave__Images__StartCheck *check) {
     Conclave__Images__PullRequest request = CONCLAVE__IMAGES__PULL_REQUEST__INIT;
+    char saved[PUSHED_REFERENCE_BYTES];
+    if (!pull->saves && (pull->service || (digest && *digest)))
+        request.saved_image = saved_image_reference(spec_saved_image(a->lead->state, role, spec, digest), saved);
+    request.has_saves = request.saves = pull->saves;
     request.id = pull->version;
     request.image = spec->image;
     request.check = check;
@@ -86,7 +92,7 @@ static void request_send(struct agents *a, const struct agent_link *l, struct pr
     request.digest = (char *)digest;
     request.has_host_right = request.host_right =
         !access_checked(a->lead) || spec->host || spec_options_need_host(spec);
-    request.has_confined = request.confined = spec->confined;
+    request.has_confined = request.confined = spec->confined || pull->saves;
     request.has_health_check = request.health_check = spec->health && spec->health->of_image;
     if (check && has_invalid_host_name(spec))
         state_set(a, pull, PREPULL_FAILED, "hostname must consist of at most 64 letters, digits and ._-");
@@ -268,6 +274,7 @@ static void user_pull_run(struct agents *a, const struct user_pull *wanted, cons
     if (!pull) return;
     const struct agent_link *l = agents_link_of(a, pull->agent);
     bool is_linked = l && l->link;
+    pull->saves = wanted->saves;
     pull->wanted_ms = clock_mono_ms();
     bool is_due = pull->state == PREPULL_PULLING && pull->wanted_ms >= pull->sent_ms + REPEAT_MS;
     if (is_linked && is_due && link_backlog(l->link) <= BACKLOG_MAX) {

@@ -5,6 +5,7 @@
 
 #include "scheduler/apply/services/apply_stacks.h"
 #include "scheduler/state/authors.h"
+#include "scheduler/state/backups/saved_images.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/images.h"
@@ -15,18 +16,20 @@
 enum outcome_code apply_image_put(struct apply *a, const Conclave__Log__ImagePut *c) {
     struct state *state = a->state;
     const char *fault = image_fields_fault(c->role, c->name, c->digest);
+    const char *source = c->source ? c->source : "";
     uint64_t known = 0, of_role = 0;
+    if (!fault && *source && (c->ticket || image_name_fault(source))) fault = "The source of the image is not valid";
     if (fault) return apply_refuse(a, "%s", fault);
     for (const struct image *i = NULL; (i = state_image_next(state, i ? i->number : 0));) {
         if (strcmp(i->role, c->role) != 0) continue;
         of_role++;
-        if (!strcmp(i->digest, c->digest) && !strcmp(i->name, c->name)) known = i->number;
+        if (!strcmp(i->digest, c->digest) && !strcmp(i->name, c->name) && !strcmp(i->source, source)) known = i->number;
     }
     if (!known && (of_role >= IMAGES_OF_ROLE_MAX || slab_count(&state->images) >= PUSHED_IMAGES_MAX))
         return apply_refuse(a,
                             "Image limit reached (%d per role, %d per cluster): remove images with conclave image rm",
                             IMAGES_OF_ROLE_MAX, PUSHED_IMAGES_MAX);
-    fault = known ? NULL : growth_refusal(state, NULL, bounds_count(RECORD_IMAGE, PUSHED_NAME_MAX));
+    fault = known ? NULL : growth_refusal(state, NULL, bounds_count(RECORD_IMAGE, PUSHED_NAME_MAX + strlen(source)));
     if (fault) return apply_refuse(a, "%s", fault);
     if (ticket_issued_check(a, c->ticket) != OUTCOME_OK) return OUTCOME_REFUSED;
     uint64_t push = ++state->image_last;
@@ -34,12 +37,13 @@ enum outcome_code apply_image_put(struct apply *a, const Conclave__Log__ImagePut
     text_set(&image->role, c->role);
     text_set(&image->name, c->name);
     text_set(&image->digest, c->digest);
+    text_set(&image->source, source);
     image->bytes = c->bytes;
     image->unused_wall_ms = 0;
     image->privileged = author_record(a, c->role, &image->author);
     if (c->ticket > image->ticket) image->ticket = c->ticket;
     if (known && c->ticket) return OUTCOME_OK;
-    image->untagged = c->ticket != 0;
+    image->untagged = c->ticket != 0 || *source;
     image->push = push;
     image->pushed_wall_ms = a->wall_ms;
     return OUTCOME_OK;
@@ -61,6 +65,11 @@ static bool is_named(const struct image *image, bool newest, const char *role, c
            image_matches(image, role, &reference);
 }
 
+static bool is_saved_for(const struct state *state, const struct image *image, const struct version *v) {
+    const char *name = v->parsed->image;
+    return *image->source && name && !strcmp(name, image->source) && version_saved_image(state, v) == image;
+}
+
 /* An old version has no copies, and only a user's rollback can make it run again. */
 static bool is_old(const struct state *state, const struct service *service, const struct version *v) {
     return v->number != service->version && v->number != service->previous && !v->slots && !v->old_slots &&
@@ -76,16 +85,20 @@ static enum outcome_code users_check(struct apply *a, const struct image *image,
     (void)pushed_reference_read(image->name, &tag);
     bool newest = state_image_meant(state, image->role, &tag) == image;
     for (const struct version *v = NULL; (v = state_version_next(state, v ? v->number : 0));) {
-        if (!image_is_pushed(v->parsed->image) || strncmp(v->parsed->image + host, image->name, len) != 0) continue;
+        const bool is_saved = is_saved_for(state, image, v);
+        const bool is_similar =
+            image_is_pushed(v->parsed->image) && !strncmp(v->parsed->image + host, image->name, len);
+        if (!is_saved && !is_similar) continue;
         const struct service *service = state_service(state, v->service);
-        if (!is_named(image, newest, service_role(state, service), v->parsed, v->digest)) continue;
+        if (!is_saved && !is_named(image, newest, service_role(state, service), v->parsed, v->digest)) continue;
         if (state_config(state)->level < IMAGE_LIMITS_LEVEL || !is_old(state, service, v))
             return apply_refuse(a, "Cannot remove the image while version %" PRIu64 " of %.64s references it",
                                 v->ordinal, service->name);
         if (!old) old = v;
     }
     for (const struct version *v = NULL; (v = state_saved_version_next(state, v ? v->number : 0));)
-        if (is_named(image, newest, version_role(state, v), v->parsed, v->digest) && version_backs_atomic(state, v))
+        if ((is_saved_for(state, image, v) || is_named(image, newest, version_role(state, v), v->parsed, v->digest)) &&
+            version_backs_atomic(state, v))
             return apply_refuse(a, "Cannot remove the image while an atomic deployment may restore %.64s",
                                 version_service_name(state, v));
     for (const struct batch *b = NULL; (b = state_batch_next(state, b ? b->number : 0));)

@@ -9,6 +9,7 @@
 #include "scheduler/backups/cluster_work.h"
 #include "scheduler/backups/follower_probe.h"
 #include "scheduler/backups/image_restores.h"
+#include "scheduler/backups/image_saves.h"
 #include "scheduler/backups/recovery_work.h"
 #include "scheduler/backups/role_work.h"
 #include "scheduler/backups/takeover_watch.h"
@@ -22,6 +23,7 @@ struct backups {
     struct agent_orders orders;
     struct cluster_work cluster;
     struct image_restores images;
+    struct image_saves saves;
     struct recovery_work recovery;
     struct target_check check;
     struct follower_probe probe;
@@ -116,6 +118,7 @@ void backups_tick(struct backups *b, uint64_t now_ms) {
     orders_sync(b, now_ms);
     takeover_watch_tick(&b->watch, now_ms);
     if (!context->proposals) recovery_work_tick(&b->recovery, context, &b->images, now_ms);
+    if (!context->proposals) image_saves_tick(&b->saves, now_ms);
     if (context->proposals || now_ms < context->policy_ms) return;
     context->policy.restores_images = b->images.running > 0;
     if (!backup_policy_run(&context->policy, context->lead->state, leader_cluster_ms(context->lead), clock_wall_ms()))
@@ -149,6 +152,7 @@ struct backups *backups_new(struct master_parts *parts) {
     agent_orders_init(&b->orders);
     cluster_work_init(&b->cluster, &b->context);
     image_restores_init(&b->images, &b->context);
+    image_saves_init(&b->saves, &b->context);
     target_check_init(&b->check, &b->context);
     b->watch.context = &b->context;
     b->probe.context = &b->context;
@@ -162,6 +166,7 @@ void backups_term_ended(struct backups *b) {
     agent_orders_clear(&b->orders);
     cluster_work_clear(&b->cluster);
     image_restores_clear(&b->images);
+    image_saves_clear(&b->saves);
     b->recovery = (struct recovery_work){0};
     target_check_clear(&b->check);
     takeover_watch_clear(&b->watch);

@@ -179,11 +179,21 @@ static void image_scan(const struct scan *s, const struct image *image) {
                                               .rank = upload_rank(0, image->backup_retry_ms)});
 }
 
+/* This precedes the scan of the images, so an image that is saved meanwhile counts in one of the two. */
+static void saves_count(const struct scan *s) {
+    const struct backup_saves *saves = &s->policy->saves;
+    if (!s->pass->run || !s->target->pulled_images) return;
+    s->pass->pending = saves->run < s->pass->run ? 1 : saves->pending;
+    s->pass->failed = saves->failed;
+    memcpy(s->pass->first_error, saves->first_error, sizeof saves->first_error);
+}
+
 static void pass_start(const struct scan *s) {
     struct backup_pass *pass = s->pass;
     const struct backup_pass previous = *pass;
     *pass =
         (struct backup_pass){.phase = BACKUP_PASS_VOLUMES, .run = backup_run_is_active(s->target) ? s->target->run : 0};
+    saves_count(s);
     for (const struct backup_repository *r = NULL; (r = backup_repository_after(s->state, r));) {
         if (!r->lease || !r->agent || pass->writer_count == BACKUP_WRITERS_MAX) continue;
         const struct backup_writer *known = writer_find(&previous, r->lease);

@@ -22,6 +22,12 @@ struct backup_writer {
     uint32_t agent;
 };
 
+struct backup_saves { /* the registry images that are still to be saved (saved_images.h) */
+    uint64_t run;     /* the latest one when they were counted */
+    uint64_t pending, failed;
+    char first_error[BACKUP_ERROR_MAX + 1];
+};
+
 struct backup_pass { /* what one scan of all volumes and images has found */
     enum { BACKUP_PASS_START, BACKUP_PASS_VOLUMES, BACKUP_PASS_IMAGES } phase;
     uint64_t cursor;
@@ -51,10 +57,11 @@ struct backup_policy {
     const struct agent *(*image_holder)(void *ctx, const struct image *image, uint32_t attempt);
     bool (*image_is_lost)(void *ctx, const struct image *image);
     void *ctx;
-    bool restores_images;    /* the caller sets this to postpone pruning */
-    bool defers_uploads;     /* the caller has not read the manifests recently */
-    bool suspects_takeover;  /* it has found one of another cluster, which a RETAIN then confirms */
-    struct backup_pass pass; /* zeros at the start of a term */
+    bool restores_images;      /* the caller sets this to postpone pruning */
+    bool defers_uploads;       /* the caller has not read the manifests recently */
+    bool suspects_takeover;    /* it has found one of another cluster, which a RETAIN then confirms */
+    struct backup_saves saves; /* the caller updates this */
+    struct backup_pass pass;   /* zeros at the start of a term */
 };
 
 /* Examines the next slice of the state, and proposes what is due at the end of a pass. Call it again only after those

@@ -32,6 +32,7 @@ struct prepull {
     bool canceled;                  /* The result has been acted on, so the next request starts a new pull. */
     bool machine_specific;          /* A failed start check may pass later, or on another machine. */
     bool provisional;               /* Such a failure may predate a setup step. */
+    bool saves;                     /* The agent stores the image like a pushed one. */
     uint64_t wanted_ms, sent_ms;    /* monotonic; sent_ms is 0 before the first request */
     uint64_t created_ms, kept_ms;   /* monotonic, of prepulls_keep; 0: the agent is no standby */
     char digest[IMAGE_DIGEST_TEXT]; /* empty if unknown */

@@ -187,6 +187,8 @@
     X(log, stack_rollback, 1550, 6)                                                                                    \
     X(log, volume_recover, 1550, 6)                                                                                    \
     X(log, backup_inventory, 1550, 6)                                                                                  \
+    X(log, backup_target_set, 1590, 6)                                                                                 \
+    X(log, image_put, 1590, 6)                                                                                         \
     X(log, volume_choose, 1530, 6)                                                                                     \
     X(log, replica_step, 1530, 6)                                                                                      \
     X(log, volume_job_step, 1530, 6)                                                                                   \

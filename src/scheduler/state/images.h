@@ -30,7 +30,8 @@
     X(961, backup_retry_ms, U64) /* cluster time */                                                                    \
     X(962, failed_run, U64)      /* the latest backup run when that upload began */                                    \
     X(1400, author, TEXT)        /* of the last push; see authors.h */                                                 \
-    X(1401, privileged, FLAG)
+    X(1401, privileged, FLAG)                                                                                          \
+    X(1590, source, TEXT) /* the registry image that it was saved from; "": a user has pushed it */
 
 struct image {
     IMAGE_RECORD(RECORD_FIELD_MEMBER)

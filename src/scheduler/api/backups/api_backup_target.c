@@ -60,15 +60,18 @@ static int settings_merge(const struct backup_target *current, const Setup *body
         command->url = current->url;
         command->schedule = current->schedule;
         command->append_only = current->append_only;
+        command->pulled_images = current->pulled_images;
     }
     if (body->url) command->url = body->url;
     if (body->schedule) command->schedule = body->schedule;
     if (body->has_append_only) command->append_only = body->append_only;
+    if (body->has_pulled_images) command->pulled_images = body->pulled_images;
     if (!command->url) return err_set(err, ERR_INVALID, "url: required, because the cluster has no backup target");
     int rc = backup_url_parse(command->url, &ret->url, err);
     if (rc) return rc;
     command->url = ret->url.text;
     command->has_append_only = command->append_only;
+    command->has_pulled_images = command->pulled_images;
     ret->retention = retention_merge(current, body->retention);
     command->retention = &ret->retention;
     return backup_settings_check(command, err);

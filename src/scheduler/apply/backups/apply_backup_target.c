@@ -27,6 +27,7 @@ static void settings_store(struct apply *a, struct backup_target *target, const 
     target->keep_monthly = keep->monthly;
     target->keep_last = keep->last;
     target->append_only = c->append_only;
+    target->pulled_images = c->pulled_images;
     backup_target_derive(target);
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/bits.h"
 #include "base/hash.h"
+#include "scheduler/state/backups/saved_images.h"
 #include "scheduler/state/services/services.h"
 #include "services/spec/spec_paths.h"
 #include "services/spec/spec_storage.h"
@@ -32,10 +33,12 @@ static void dependency_add(struct listing *l, const char *kind, const char *name
 }
 
 /* The list of volumes has the host paths that are written. */
-static void service_add(struct listing *l, const struct service *service, const char *role,
-                        const Conclave__Services__Spec *spec) {
+static void service_add(struct listing *l, const struct state *state, const struct service *service, const char *role) {
+    const struct version *version = state_version(state, service->version);
+    const Conclave__Services__Spec *spec = version->parsed;
     char path[HOST_PATH_BYTES];
-    if (spec->image && !image_is_pushed(spec->image)) dependency_add(l, "image", spec->image, role, service);
+    if (spec->image && !image_is_pushed(spec->image) && !version_image_is_backed_up(state, version))
+        dependency_add(l, "image", spec->image, role, service);
     for (size_t i = 0; i < spec->n_volumes; i++)
         if (!spec_mount_writes(spec, i) && spec_host_path(spec, i, path) && !host_path_is_system(path))
             dependency_add(l, "host_path", path, role, service);
@@ -48,7 +51,7 @@ void backup_dependencies_write(struct json_writer *w, const struct question *q, 
     for (const struct service *s = NULL; view_goes_on(view, w) && (s = state_service_next(state, s ? s->number : 0));) {
         const char *role = service_role(state, s);
         if ((*q->role && strcmp(q->role, role) != 0) || !caller_sees_role(view->caller, role)) continue;
-        service_add(&l, s, role, state_version(state, s->version)->parsed);
+        service_add(&l, state, s, role);
     }
     json_end_array(w);
     if (l.count > LISTED_MAX) member_u64(w, "dependencies_left_out", l.count - LISTED_MAX);

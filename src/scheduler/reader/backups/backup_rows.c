@@ -239,4 +239,5 @@ void backup_status_write(struct json_writer *w, const struct question *q, const 
     volumes_list(w, q, view);
     warnings_write(w, q, view);
     if (target) backup_dependencies_write(w, q, view);
+    if (target && target->pulled_images) member_bool(w, "pulled_images", true);
 }
