@@ -253,3 +253,17 @@ def test_a_recovery_evicts_recent_restore_points_only_on_request():
         assert tight.points("old", "trash") == trash
         tight.cli(*RESTORE, "--yes", "--evict")
         assert current(tight)["rows"]["machine"] == "a2" and not tight.points("old", "trash")
+
+
+def test_a_recovery_includes_a_volume_that_was_being_restored():
+    with BackupSite(isolate("test_backup_interrupted"), agents=2) as bed:
+        bed.create_volume("rows")
+        word = bed.rewrite("rows")
+        bed.cli("backup", "run")
+        bed.agents[0].process.send_signal(signal.SIGSTOP)
+        bed.cli(*bed.restore_command("rows"), "--detach")
+
+        bed.cli(*RESTORE, "--yes")
+        assert current(bed)["rows"]["machine"] == "a2"
+        assert bed.shell("rows-db", "cat /data/word").stdout == word
+        bed.agents[0].kill()

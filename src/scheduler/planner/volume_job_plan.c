@@ -46,13 +46,20 @@ static bool is_connected(const struct review *r, const struct agent *agent) {
     return agent && r->scene->reporter_of(r->scene->ctx, agent).connected;
 }
 
-static bool agent_require(struct review *r, const struct agent *agent, const char *machine) {
+/* `volume` is the one that is restored on that machine, or NULL. */
+static bool agent_require(struct review *r, const struct agent *agent, const char *machine,
+                          const struct volume *volume) {
     if (is_connected(r, agent)) return true;
     bool overdue = r->scene->now_ms >= r->timer->connected_ms + VOLUME_JOB_ABSENCE_MS;
     bool fails = overdue && (!r->job->committed || !agent || agent_given_up(agent));
     r->disconnected = true;
     if (agent && agent->capabilities && !agent_keeps_points(agent))
         hinder(r, fails, "the agent on %.64s does not support restore points: upgrade it", machine);
+    else if (volume && !volume_replicated(volume) && volume_backup(r->state, volume))
+        hinder(r, fails,
+               "machine %.64s is not responding: start its agent, or if it is lost, run conclave backup restore "
+               "--missing",
+               machine);
     else
         hinder(r, fails, "machine %.64s is not responding: start its agent", machine);
     return false;
@@ -100,7 +107,7 @@ static const uint8_t *snapshot_review(struct review *r) {
         const struct agent *agent = state_agent_by_uuid(r->state, item->home);
         if (fault) {
             hinder(r, true, "%.100s: %s; try again", item->name, fault);
-        } else if (is_first_of_machine(r, i) && agent_require(r, agent, item->machine)) {
+        } else if (is_first_of_machine(r, i) && agent_require(r, agent, item->machine, NULL)) {
             const Progress *p = progress_find(r, agent, NULL);
             progress_review(r, p, state_volume(r->state, item->volume));
             if (p && p->state == JOB_PROGRESS(DONE))
@@ -119,7 +126,7 @@ static void source_review(struct review *r, const struct volume_job_item *item) 
     const struct point *point = state_point(r->state, item->point);
     if (point && point_is_usable(point)) {
         if (!point_is_backup(point))
-            (void)agent_require(r, point_agent(r->state, point), point->machine);
+            (void)agent_require(r, point_agent(r->state, point), point->machine, NULL);
         else if (backups_are_in_maintenance(r->state, point->role))
             hinder(r, false, "waiting for the maintenance of the backup repository to stop");
         return;
@@ -149,7 +156,7 @@ static void item_review(struct review *r, uint32_t i) {
     const struct agent *agent = volume_agent(r->state, v);
     const Progress wanted = {.item = i, .step = restore_step_of(r->job), .epoch = volume_job_epoch(v)};
     r->plan->epochs[i] = wanted.epoch;
-    if (agent_require(r, agent, v->machine)) {
+    if (agent_require(r, agent, v->machine, v)) {
         const Progress *p = progress_find(r, agent, &wanted);
         progress_review(r, p, v);
         if (p && p->reuses_image && r->job->phase == VOLUME_JOB_SETTING_ASIDE &&

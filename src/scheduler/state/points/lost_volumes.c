@@ -59,14 +59,23 @@ static bool loss_check(const struct state *state, const struct loss_preview *pre
     return true;
 }
 
+static bool name_has_backup(const struct state *state, const struct volume *volume) {
+    for (const struct point *p = NULL; (p = point_of_name_after(state, volume->role, volume->name, p));)
+        if (point_is_backup(p) && point_is_usable(p)) return true;
+    return false;
+}
+
 const struct point *lost_volume_backup(const struct state *state, const struct loss_preview *preview,
                                        const struct volume *volume, struct data_obstacle *ret) {
     if (!loss_check(state, preview, volume, ret)) return NULL;
     const struct point *backup = volume_backup(state, volume);
     if (!backup)
-        (void)data_obstacle_set(ret, "no-backup",
-                                "there is no backup; to start without the data, run conclave volume %s %.200s",
-                                volume_persistent(volume) ? "rm" : "abandon", volume->name);
+        (void)data_obstacle_set(
+            ret, "no-backup", "there is no backup; to start without the data, run conclave volume %s %.200s%s",
+            volume_persistent(volume) ? "rm" : "abandon", volume->name,
+            name_has_backup(state, volume)
+                ? ", and then see conclave volume history for the backups of an earlier volume with that name"
+                : "");
     return backup;
 }
 
