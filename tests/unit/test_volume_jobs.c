@@ -533,6 +533,23 @@ static void a_snapshot_dated_in_the_future_does_not_stay_the_newest(void **unuse
     assert_true(point_is_newer(state_point(state(), fresh), state_point(state(), misdated)));
 }
 
+static void a_rollback_uses_the_last_trash_entry_whatever_the_clock_said(void **unused) {
+    (void)unused;
+    deploy(LOCAL, "1");
+    const int hours_ahead[] = {2, 1, -10, 0};
+    for (size_t i = 0; i < 4; i++) {
+        rig.clock_ahead_s = hours_ahead[i] * 3600;
+        agent_clock_ms = (uint64_t)(RIG_WALL_S + rig.clock_ahead_s) * 1000;
+        down(false);
+        const uint64_t trashed = rig.w.index;
+        obey(home());
+        const struct volume_job *job = roll_back(false);
+        job_run_to(job, VOLUME_JOB_DONE);
+        assert_int_equal(volume_job_item(state(), job, 0)->point, trashed);
+    }
+    agent_clock_ms = 0;
+}
+
 static void only_good_snapshots_push_out_older_ones(void **unused) {
     (void)unused;
     deploy(LOCAL, "1");
@@ -759,6 +776,7 @@ int main(void) {
         TEST(purging_what_a_move_left_behind_keeps_the_snapshots),
         TEST(turning_the_trash_off_destroys_no_entry),
         TEST(a_snapshot_dated_in_the_future_does_not_stay_the_newest),
+        TEST(a_rollback_uses_the_last_trash_entry_whatever_the_clock_said),
         TEST(only_good_snapshots_push_out_older_ones),
         TEST(a_full_disk_limit_rejects_snapshots_but_not_restarts_or_restores),
         TEST(a_rollback_with_data_can_be_undone_and_the_migration_deployed_again),

@@ -98,6 +98,8 @@ static struct point *point_add(struct apply *a, const struct agent *agent, const
     point_join(a->state, point);
     if (!volume || volume->phase != VOLUME_REMOVING || !goes_with(a->state, point, volume)) return point;
     if (point->kind == POINT_KIND(TRASH)) point->volume_backup = trashed_volume_backup(a->state, volume);
+    if (point->kind == POINT_KIND(TRASH) && volume->was_current && state_keeps_mirrors(a->state))
+        point_dates_correct(a, volume, point);
     /* The agent created the point before it learned of the removal. */
     point->orphaned = is_automatic(point);
     point->removing = volume->disposal == DISPOSAL_PURGE;

@@ -37,6 +37,8 @@ bool mirror_news_follow(struct apply *a, const struct agent *agent, const Concla
 enum outcome_code data_obstacle_refuse(struct apply *a, const struct data_obstacle *obstacle);
 /* Adds the effect that the job's agents need new orders. */
 void volume_job_tell(struct apply *a, const struct volume_job *job);
+/* Makes a new point of the volume's current data the newest, if a wrong clock has dated another one later. */
+void point_dates_correct(struct apply *a, const struct volume *volume, const struct point *fresh);
 /* Completes the job item that a newly reported snapshot belongs to. */
 void snapshot_found(struct apply *a, const struct point *point);
 /* Does nothing unless the item is open. The job ends with its last item. */

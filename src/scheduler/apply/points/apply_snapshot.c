@@ -5,6 +5,7 @@
 #include "scheduler/apply/points/apply_points.h"
 #include "scheduler/apply/volumes/apply_volumes.h"
 #include "scheduler/state/backups/backups.h"
+#include "scheduler/state/points/mirrors.h"
 #include "scheduler/state/wall_time.h"
 
 enum outcome_code data_obstacle_refuse(struct apply *a, const struct data_obstacle *obstacle) {
@@ -69,13 +70,25 @@ void snapshot_item_fail(struct apply *a, struct volume_job *job, uint32_t i, con
     job_settle(a, job);
 }
 
+/* The volume itself may have been created while the clock was ahead, so from level 6 its agent's age counts too. */
+static bool clock_is_behind(const struct state *state, const struct volume *volume, uint64_t wall_ms) {
+    const struct agent *agent = state_keeps_mirrors(state) ? volume_agent(state, volume) : NULL;
+    return wall_ms <= volume->created_wall_ms && (!agent || wall_ms <= agent->registered_wall_ms);
+}
+
 /* A point that was dated by a clock that was ahead would remain the newest, and so the default of a restore, until that
- * date. Its data is older than the snapshot that has just been taken. */
-static void future_points_redate(struct apply *a, const struct volume *volume, const struct point *fresh) {
-    if (!volume || fresh->wall_ms <= volume->created_wall_ms) return; /* now the clock is behind */
-    for (const struct point *p = NULL; (p = point_of_name_after(a->state, fresh->role, fresh->name, p));)
-        if (uuid_same(p->mark, fresh->mark) && p->wall_ms > fresh->wall_ms && wall_is_in_future(p->wall_ms, a->wall_ms))
+ * date. Its data is older than that of the fresh point. */
+void point_dates_correct(struct apply *a, const struct volume *volume, const struct point *fresh) {
+    if (!volume) return;
+    const bool is_behind = clock_is_behind(a->state, volume, fresh->wall_ms);
+    for (const struct point *p = NULL; (p = point_of_name_after(a->state, fresh->role, fresh->name, p));) {
+        if (p->wall_ms <= fresh->wall_ms || !wall_is_in_future(p->wall_ms, a->wall_ms)) continue;
+        if (!uuid_same(p->mark, fresh->mark) && (!state_keeps_mirrors(a->state) || point_is_backup(p))) continue;
+        if (!is_behind)
             point_change(a->state, p)->wall_ms = fresh->wall_ms - 1;
+        else if (fresh->kind == POINT_KIND(TRASH))
+            point_change(a->state, fresh)->wall_ms = time_add(p->wall_ms, 1);
+    }
 }
 
 void snapshot_found(struct apply *a, const struct point *point) {
@@ -88,7 +101,7 @@ void snapshot_found(struct apply *a, const struct point *point) {
         item->done = true;
         item->wall_ms = point->wall_ms;
         item->bytes = point->bytes;
-        future_points_redate(a, state_volume(a->state, item->volume), point);
+        point_dates_correct(a, state_volume(a->state, item->volume), point);
         result_record(a->state, job, item);
         job_settle(a, volume_job_change(a->state, job));
     }
