@@ -4,6 +4,7 @@ The tests share a cluster, in this order. Later ones restore its state onto spar
 
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -267,3 +268,19 @@ def test_a_recovery_includes_a_volume_that_was_being_restored():
         assert current(bed)["rows"]["machine"] == "a2"
         assert bed.shell("rows-db", "cat /data/word").stdout == word
         bed.agents[0].kill()
+
+
+def test_the_advice_after_a_move_leads_to_the_newest_data():
+    with BackupSite(isolate("test_backup_moved"), agents=2) as bed:
+        bed.create_volume("rows")
+        bed.cli("backup", "run")
+        word = bed.rewrite("rows")
+        bed.cli("volume", "move", "rows", "a2", "--role", "shop")
+        bed.agents[1].kill()
+
+        def follow(output):
+            return bed.text(*re.search(r"run conclave (volume [^,\n]*)", output)[1].split())
+
+        follow(bed.text(*RESTORE, "--yes", status=1))
+        follow(bed.text(*RESTORE, "--yes"))
+        assert bed.shell("rows-db", "cat /data/word").stdout == word

@@ -7,6 +7,7 @@
 #include "base/bits.h"
 #include "scheduler/state/secrets.h"
 #include "scheduler/state/services/stacks.h"
+#include "wire/replica.h"
 
 #define NOTES_MAX     20
 #define NOTE_BYTES    1024
@@ -104,9 +105,33 @@ static void image_compare(struct notes *notes, const struct writer *writer) {
     note_add(notes, text);
 }
 
+/* ---- newer data ---- */
+
+/* A recovery uses a backup, but another machine may have a later snapshot of the lost volume, or its earlier directory. */
+static void newer_point_find(struct notes *notes, const struct volume_job_item *item) {
+    const struct point *backup = state_point(notes->state, item->point), *newest = backup;
+    if (!item->recovers || !backup) return;
+    for (const struct point *p = NULL; (p = point_of_name_after(notes->state, backup->role, backup->name, p));) {
+        const struct agent *agent = point_is_backup(p) ? NULL : point_agent(notes->state, p);
+        if (!agent || agent->status != AGENT_ACTIVE || !point_is_usable(p) || !uuid_same(p->mark, backup->mark))
+            continue;
+        if (p->kind != POINT_KIND(REPLACED) && p->wall_ms > newest->wall_ms) newest = p;
+    }
+    if (newest == backup) return;
+    const bool has_role = strcmp(backup->role, "*") != 0;
+    char text[NOTE_BYTES];
+    (void)snprintf(text, sizeof text,
+                   "%.64s has data of %.128s that is newer than the backup; to use it, run conclave volume restore "
+                   "%.128s%s%.255s --from " POINT_ID_FORMAT,
+                   newest->machine, item->name, item->name, has_role ? " --role " : "", has_role ? backup->role : "",
+                   newest->id);
+    note_add(notes, text);
+}
+
 static void item_notes_add(struct notes *notes, const struct volume_job_item *item) {
     const struct volume *volume = state_volume(notes->state, item->volume);
     struct bits seen = {0};
+    newer_point_find(notes, item);
     for (const struct claim *claim = NULL; volume && (claim = volume_claim_after(volume, claim));) {
         struct writer writer = {.item = item, .service = state_service_by_name(notes->state, claim->service)};
         if (!writer.service || !bits_add(&seen, writer.service->number)) continue;

@@ -188,6 +188,11 @@ static bool creation_check(const struct state *state, const struct data_plan *pl
     if (!rival) rival = volume_arriving_at(state, role, item.name, agent);
     if (rival && rival->phase == VOLUME_REMOVING)
         return data_obstacle_set(ret, "pending", "volume %.100s is still being removed: try again", item.name);
+    if (rival && item.lost && rival->phase == VOLUME_MOVED)
+        return data_obstacle_set(ret, "name_taken",
+                                 "%.64s still has the directory that %.100s was moved from: run conclave volume rm "
+                                 "%.100s --machine %.64s, which moves it to the trash, and try again",
+                                 agent->hostname, item.name, item.name, agent->hostname);
     if (rival)
         return data_obstacle_set(
             ret, "name_taken",
