@@ -101,6 +101,7 @@ def test_a_nightly_reload_works_if_the_trash_has_nowhere_to_go(bed):
         assert "deleted as soon as the new volume needs the space" in said
         until("the trash is gone", lambda: not points(bed, "nightly"))
     assert len(alerts(bed, "nightly")) == 2
+    assert bed.text("volume", "history", "nightly_rows").count("deleted the only copy") == 2
 
 
 @pytest.mark.parametrize("bed", ["mistake"], indirect=True)
@@ -143,6 +144,19 @@ def test_a_manual_snapshot_moves_before_a_growing_volume_displaces_it(bed):
     bed.shell("grows-db", "rm /data/part-*")
     bed.cli("volume", "restore", "grows_rows")
     assert bed.shell("grows-db", "cat /data/word").stdout == "old\n"
+
+
+@pytest.mark.parametrize("bed", ["retired"], indirect=True)
+def test_a_drain_takes_the_trash_along(bed):
+    up_on_small_disk(bed, "retired", ANYWHERE)
+    load(bed, "retired", "first", 1)
+    remove(bed, "retired")
+    assert "only copy of 1 restore point" in bed.text("agent", "drain", "a1", "--wait")
+    try:
+        assert "only copy" not in bed.text("agent", "drain", "a1", "--move-volumes", "--wait")
+        assert [row["machine"] for row in points(bed, "retired")] == ["a2"]
+    finally:
+        bed.cli("agent", "undrain", "a1")
 
 
 def restart_agent(agent, *prefix):

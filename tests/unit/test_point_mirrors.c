@@ -134,7 +134,7 @@ static void propose(void *ctx, const struct command *command) {
 static struct mirror_machine machine_of(void *ctx, const struct agent *agent) {
     const struct disk *disk = &disks[agent->number];
     (void)ctx;
-    return (struct mirror_machine){!disk->is_away, !disk->is_away, disk->is_away ? 0 : disk->space};
+    return (struct mirror_machine){!disk->is_away, !disk->is_away, disk->is_away ? 0 : disk->space, 0};
 }
 
 static void settle(void) {

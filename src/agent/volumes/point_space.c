@@ -55,17 +55,53 @@ bool predecessor_is_leaving(const struct volume *volume) {
     return clock_mono_ms() < point->loaded_ms + (is_moving ? MOVE_WAIT_MS : DECISION_MS);
 }
 
+/* Scheduled snapshots yield to a backup, and the points of a replicated volume belong on its two machines. */
+static bool blocks_backups(const struct stored_point *point) {
+    const Conclave__Points__Point *m = point->metadata;
+    if (m->cause == CONCLAVE__POINTS__CAUSE__SCHEDULE || m->cause == CONCLAVE__POINTS__CAUSE__EXPORT) return false;
+    return point->on_work_disk && m->own_bytes && !point->is_image && !(m->origin && m->origin->replicated_bytes);
+}
+
+/* Returns the bytes that must leave the disk, so that the temporary copy for each volume's backup fits. A volume that
+ * would not fit even then does not count. */
+static uint64_t backup_shortfall(const struct volumes *v) {
+    const struct points *p = v->points;
+    uint64_t most = p->snapshot_space, needed = 0;
+    if (!p->snapshot_space || p->reflinks) return 0;
+    for (size_t i = 0; i < p->count; i++)
+        if (blocks_backups(p->table[i])) most += p->table[i]->metadata->own_bytes;
+    for (size_t i = 0; i < v->n; i++) {
+        const struct volume *volume = v->table[i];
+        if (volume->is_scheduled && volume_has_directory(&volume->state) && volume->bytes <= most)
+            needed = MAX(needed, volume->bytes);
+    }
+    return needed - MIN(needed, p->snapshot_space);
+}
+
+/* Constraints may keep the points of some volumes here, so each volume offers enough to end the shortfall. */
+static bool leaves_for_backups(const struct points *p, size_t index, uint64_t shortfall) {
+    const Conclave__Points__Point *m = p->table[index]->metadata;
+    uint64_t offered = 0;
+    if (!blocks_backups(p->table[index])) return false;
+    for (size_t i = 0; i < index && offered < shortfall; i++) {
+        const Conclave__Points__Point *other = p->table[i]->metadata;
+        if (blocks_backups(p->table[i]) && !strcmp(other->volume, m->volume) && !strcmp(other->role, m->role))
+            offered += other->own_bytes;
+    }
+    return offered < shortfall;
+}
+
 void point_space_describe(struct volumes *v, struct arena *arena, Conclave__PointLink__Report *report) {
     struct points *p = v->points;
     const struct disk_room room = disk_room_of(v->options.store->work_fd);
-    const uint64_t bytes = point_space_for_mirrors(v);
+    const uint64_t bytes = point_space_for_mirrors(v), shortfall = backup_shortfall(v);
     if (MAX(bytes, p->mirror_bytes) - MIN(bytes, p->mirror_bytes) > bytes / NEWS_SHARE) p->mirror_bytes = bytes;
     report->has_mirror_bytes = true;
     report->mirror_bytes = p->mirror_bytes;
     report->leaving = arena_alloc(arena, LEAVING_MAX * sizeof *report->leaving);
     for (size_t i = 0; report->leaving && i < p->count && report->n_leaving < LEAVING_MAX; i++) {
         const struct stored_point *point = p->table[i];
-        if (point->metadata->id == p->next_victim || crowds(point, room))
+        if (point->metadata->id == p->next_victim || crowds(point, room) || leaves_for_backups(p, i, shortfall))
             report->leaving[report->n_leaving++] = point->metadata->id;
     }
 }

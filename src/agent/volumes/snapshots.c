@@ -324,6 +324,7 @@ static int item_prepare(struct snapshot_job *job, struct snapshot_item *item) {
     volume->refs++;
     int rc = item_check(job, item);
     if (rc) return rc;
+    volume->is_scheduled |= job->order->cause == CONCLAVE__POINTS__CAUSE__SCHEDULE;
     item->directory = volume->state.directory;
     item->previous = points_latest_snapshot(volume);
     if (item->previous && job->frees_previous && job_may_free(job, item->previous)) item->previous = NULL;

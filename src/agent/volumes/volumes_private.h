@@ -39,6 +39,7 @@ struct volume {
     struct load *load;
     char *subpaths; /* owned; VolumeLayout.subpaths, or NULL */
     uint64_t bytes;
+    bool is_scheduled;       /* a scheduled snapshot has been ordered since the agent started */
     uint64_t growth;         /* of `bytes` in the last measurements, of which the earlier ones count less */
     bool capturing, pausing; /* a snapshot is being taken; and its writers are held (writers.h) */
     bool measured;

@@ -129,11 +129,20 @@ struct drain {
     const char *id;
     int code; /* the exit status, or -1 while the command goes on */
     bool wait;
-    uint32_t told;       /* the number of tasks in the last line */
-    uint32_t told_waits; /* a checksum of what they waited for */
-    bool told_volumes;   /* whether it had volumes then */
-    unsigned idle;       /* looks in a row at which nothing was left but what stays */
+    uint32_t told;        /* the number of tasks in the last line */
+    uint32_t told_waits;  /* a checksum of what they waited for */
+    bool told_volumes;    /* whether it had volumes then */
+    unsigned idle;        /* looks in a row at which nothing was left but what stays */
+    unsigned points_idle; /* likewise, at which no restore point was being moved */
 };
+
+/* Restore points that no other machine can take cause a warning, and no failure. */
+static bool points_are_awaited(struct drain *d, const Conclave__Admin__Agent *a) {
+    if (!d->wait || !a->move_volumes) return false;
+    const struct points_left left = points_left_on(d->o, a->id, false);
+    d->points_idle = left.moving ? 0 : d->points_idle + 1;
+    return left.count && d->points_idle <= MOVE_LOOKS;
+}
 
 /* Returns the exit status when the command is over, and -1 until then. */
 static int drain_judge(struct drain *d, const Conclave__Admin__Agent *a) {
@@ -141,6 +150,7 @@ static int drain_judge(struct drain *d, const Conclave__Admin__Agent *a) {
     unsigned secondaries = a->move_volumes ? left.secondaries : 0, volumes = left.count + secondaries;
     unsigned patience = MOVE_LOOKS + 2 * left.count + (secondaries ? SIDE_LOOKS : 0);
     bool moves = (a->move_volumes && volumes) || left.leaving, empty = a->running == 0 && !moves;
+    if (empty && points_are_awaited(d, a)) return -1;
     d->idle = a->running == a->n_staying && !a->has_evict_in_ms && !left.moving ? d->idle + 1 : 0;
     bool stuck = !empty && d->idle > (moves ? patience : 0), over = !d->wait || empty || stuck;
     if (d->o->output != OUTPUT_TABLE && over) print_row(&a->base);
@@ -155,6 +165,7 @@ static int drain_judge(struct drain *d, const Conclave__Admin__Agent *a) {
     d->told_volumes = volumes > 0;
     if (!over) return -1;
     (void)volumes_left_on(d->o, a->id, true);
+    (void)points_left_on(d->o, a->id, true);
     if (!d->wait || !stuck) return 0;
     if (left.paths)
         fprintf(stderr,

@@ -4,6 +4,7 @@
 
 #include "base/array.h"
 #include "base/check.h"
+#include "cli/service/stack_client.h"
 #include "cli/service/points/client.h"
 #include "cli/term/list.h"
 
@@ -141,6 +142,9 @@ static void history_print(const struct service_client *c, const PointList *list)
     for (size_t i = 0; i + 1 < ARRAY_SIZE(columns); i++)
         if (i + 3 < ARRAY_SIZE(columns) || !is_empty(&columns[i], list)) *end++ = columns[i];
     list_print(c->o.output, shown, list->points, list->n_points, &list->base);
+    for (size_t i = 0; i < list->n_evicted; i++)
+        stack_report("warning: %s ran out of disk space, and deleted the only copy of restore point %s of volume %s",
+                     list->evicted[i]->machine, list->evicted[i]->id, list->evicted[i]->volume);
 }
 
 CLI_COMMAND("volume", "history", volume_history_main, "[VOLUME]",

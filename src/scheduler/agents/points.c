@@ -175,7 +175,8 @@ static struct mirror_machine mirror_machine_of(void *ctx, const struct agent *ag
     const struct agent_link *l = agents_link_here(ctx, agent->number);
     if (!reporter_of(ctx, agent).connected) return (struct mirror_machine){0};
     const Conclave__PointLink__Report *report = l->points.report->message;
-    return (struct mirror_machine){true, report->has_mirror_bytes, report->mirror_bytes};
+    return (struct mirror_machine){true, report->has_mirror_bytes, report->mirror_bytes,
+                                   report->reflinks ? 0 : report->snapshot_space};
 }
 
 static void jobs_run(struct agents *a) {

@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/check.h"
+#include "cli/service/points/client.h"
 #include "cli/term/plain.h"
 #include "cli/service/volume_find.h"
 #include "scheduler/state/volumes/volumes.h"
@@ -120,6 +121,34 @@ struct volumes_left volumes_left_on(const struct options *o, const char *agent_i
         (void)snprintf(what, sizeof what, "is still on that machine%s%.300s", *v->reason ? ". " : "", v->reason);
         if (left.count++ < NOTES_MAX && report) note_print(v, what);
     }
+    arena_done(&c.arena);
+    return left;
+}
+
+static bool has_mirror(const PointRow *point, const char *state) {
+    for (size_t i = 0; i < point->n_mirrors; i++)
+        if (!strcmp(point->mirrors[i]->state, state)) return true;
+    return false;
+}
+
+struct points_left points_left_on(const struct options *o, const char *agent_id, bool report) {
+    struct service_client c = {.o = *o};
+    struct points_left left = {0};
+    PointList *list = NULL;
+    arena_init(&c.arena, CLIENT_ANSWER_MAX);
+    int rc = points_get(&c, &(struct volume_query){.machine = agent_id}, &c.arena, &list);
+    for (size_t i = 0; rc == 0 && i < list->n_points; i++) {
+        const PointRow *p = list->points[i];
+        if (!p->agent_id || strcmp(p->agent_id, agent_id) != 0 || strcmp(p->state, "available") != 0) continue;
+        if (!strcmp(p->cause, "schedule") || !strcmp(p->cause, "export") || has_mirror(p, "available")) continue;
+        left.count++;
+        left.moving |= has_mirror(p, "copying");
+    }
+    if (report && left.count)
+        fprintf(stderr,
+                "conclave: warning: that machine has the only copy of %u restore point%s, which would be lost with it; "
+                "see conclave volume history --machine %s\n",
+                left.count, left.count == 1 ? "" : "s", agent_id);
     arena_done(&c.arena);
     return left;
 }

@@ -22,6 +22,13 @@ struct volumes_left {     /* of an agent that is being drained */
 /* With `report` it prints each of them, and what is known of why it has not moved. */
 struct volumes_left volumes_left_on(const struct options *o, const char *agent_id, bool report);
 
+struct points_left { /* the restore points that would be lost with a drained agent */
+    unsigned count;
+    bool moving;
+};
+/* With `report` it warns about them. */
+struct points_left points_left_on(const struct options *o, const char *agent_id, bool report);
+
 /* Says for how long each volume with a secondary on the agent has only one current replica when that is moved. */
 void volumes_report_secondary_moves(const struct options *o, const char *agent_id);
 /* The same for one volume. */

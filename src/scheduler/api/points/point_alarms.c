@@ -90,9 +90,7 @@ static void mirrors_check(const struct state *state, struct alarms *ret) {
 static void evictions_check(const struct state *state, struct alarms *ret) {
     struct alarm_quota quota = {0};
     for (const struct evicted_point *e = NULL; (e = state_evicted_point_next(state, e ? e->number : 0));) {
-        if (state_cluster_ms(state) >= time_add(e->evicted_ms, EVICTED_POINT_ALERT_MS) || state_point(state, e->id))
-            continue;
-        if (!alarm_quota_take(&quota, e->role)) continue;
+        if (!evicted_point_is_reported(state, e) || !alarm_quota_take(&quota, e->role)) continue;
         alarms_add(ret, "RESTORE_POINT_EVICTED", 0,
                    "see what remains with conclave volume history, and add disk space or a machine that can take "
                    "restore points",

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/planner/volumes/mirror_policy.h"
 
+#include <sys/param.h>
+
 #include "scheduler/planner/volumes/point_placement.h"
 #include "scheduler/state/backups/backup_lineage.h"
 #include "scheduler/state/backups/backups.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/points/evicted_points.h"
+#include "scheduler/state/points/protections.h"
 #include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/stock.h"
 #include "scheduler/state/volumes/replicas.h"
@@ -46,6 +50,18 @@ static bool is_stored_at(const struct review *r, const uint8_t machine[16]) {
     return uuid_same(r->point->home, machine) || (mirror && mirror_has_data(r->state, mirror));
 }
 
+/* A machine that is drained together with its volumes may be retired. Scheduled snapshots are taken again elsewhere, and
+ * the points of a replicated volume follow its replicas. */
+static bool is_evacuated(const struct review *r) {
+    if (!r->home || !r->home->drained || !r->home->move_volumes) return false;
+    return r->point->cause != POINT_CAUSE(SCHEDULE) && !r->point->replicated_bytes &&
+           point_is_only_copy(r->state, r->point);
+}
+
+static bool is_leaving(const struct review *r) {
+    return r->point->leaving || is_evacuated(r);
+}
+
 /* ---- the home ---- */
 
 static bool is_being_uploaded(const struct review *r) {
@@ -81,7 +97,7 @@ static bool is_obsolete(const struct review *r, const struct mirror *m) {
         return !is_side(r, m->home) || r->point->damaged || point_is_spare(r->state, r->point);
     case MIRROR_MOVING:
         return r->point->damaged || point_is_in_use(r->state, r->point) || agent->status != AGENT_ACTIVE ||
-               (*m->error && !r->point->leaving);
+               (*m->error && !is_leaving(r));
     case MIRROR_STORED:
         return r->volume && !is_side(r, m->home) && is_stored_at(r, r->volume->home) &&
                is_stored_at(r, r->volume->secondary) && machine_of(r, r->home).is_connected;
@@ -121,9 +137,25 @@ static bool may_receive(const struct review *r, const struct agent *agent) {
            point_constraints(r->state, r->point, agent) == CONSTRAINTS_MET;
 }
 
+/* Whether the point may soon be lost where it is. Otherwise it leaves only because it blocks a backup. */
+static bool is_endangered(const struct review *r) {
+    if (!machine_of(r, r->home).bytes || is_evacuated(r)) return true;
+    return r->point->kind == POINT_KIND(TRASH) && !uuid_is_set(r->point->moved_from);
+}
+
+/* A point must not block the backups of its target as well, or it would move back and forth. */
+static uint64_t space_offered(const struct review *r, const struct agent *agent) {
+    const struct mirror_machine machine = machine_of(r, agent);
+    uint64_t largest = 0;
+    if (!machine.snapshot_space || is_endangered(r)) return machine.bytes;
+    for (const struct volume *v = NULL; (v = neighbour_after(state_volumes_of(r->state, agent), v)); (*r->work)--)
+        if (v->bytes > largest && volume_current(v) && volume_protection(r->state, v)) largest = v->bytes;
+    return MIN(machine.bytes, machine.snapshot_space - MIN(machine.snapshot_space, largest));
+}
+
 /* Points that are on their way to the machine have not taken their space yet. */
 static uint64_t space_left(const struct review *r, const struct agent *agent) {
-    uint64_t bytes = machine_of(r, agent).bytes;
+    uint64_t bytes = space_offered(r, agent);
     for (const struct mirror *m = NULL; bytes && (m = agent_mirror_after(r->state, agent, m)); (*r->work)--) {
         const uint64_t needed = mirror_is_pending(m) && !*m->error ? state_point(r->state, m->point)->bytes : 0;
         bytes -= needed < bytes ? needed : bytes;
@@ -165,7 +197,7 @@ static bool move_plan(const struct review *r) {
 static bool point_review(const struct review *r) {
     if (point_mirror_after(r->state, r->point, NULL) && (promotion_plan(r) || drop_plan(r))) return true;
     if (r->volume && (side_plan(r, r->volume->home) || side_plan(r, r->volume->secondary))) return true;
-    return r->point->leaving && move_plan(r);
+    return is_leaving(r) && move_plan(r);
 }
 
 bool mirror_policy_run(struct mirror_policy *policy, const struct state *state) {

@@ -2,7 +2,8 @@
  * The leader's policy for mirrors (state/points/mirrors.h). Pure.
  *
  *   - A point of a replicated volume has its home on the primary's machine, and a mirror on the secondary's.
- *   - An only copy that its agent cannot keep moves to a machine on which its services could run.
+ *   - An only copy moves to a machine on which its services could run, if its agent cannot keep it, if it blocks a
+ *     backup, or if its machine is drained together with its volumes.
  *   - A mirror takes over when the home is away. */
 #ifndef CONCLAVE_SCHEDULER_PLANNER_VOLUMES_MIRROR_POLICY_H
 #define CONCLAVE_SCHEDULER_PLANNER_VOLUMES_MIRROR_POLICY_H
@@ -13,8 +14,9 @@ struct command;
 
 struct mirror_machine {
     bool is_connected;
-    bool has_mirrors; /* its agent sends and fetches them */
-    uint64_t bytes;   /* the space for them */
+    bool has_mirrors;        /* its agent sends and fetches them */
+    uint64_t bytes;          /* the space for them */
+    uint64_t snapshot_space; /* for the temporary copy of a backup; 0: unknown, or a copy takes none */
 };
 
 struct mirror_policy {

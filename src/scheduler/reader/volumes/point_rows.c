@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "scheduler/reader/volumes/volume_rows.h"
 #include "scheduler/state/backups/backup_holds.h"
+#include "scheduler/state/points/evicted_points.h"
 #include "scheduler/state/points/mirrors.h"
 #include "wire/prometheus.h"
 
@@ -121,6 +122,24 @@ static int newest_first(const void *left, const void *right) {
     return point_is_newer(b, a) - point_is_newer(a, b);
 }
 
+/* The owner of a volume may not be allowed to see the cluster's alarms. */
+static void evicted_write(struct json_writer *w, const struct question *q, const struct view *view) {
+    char id[POINT_ID_TEXT];
+    unsigned count = 0;
+    for (const struct evicted_point *e = NULL; (e = state_evicted_point_next(view->state, e ? e->number : 0));) {
+        if ((*q->volume && strcmp(q->volume, e->name) != 0) || (*q->role && strcmp(q->role, e->role) != 0)) continue;
+        if (!caller_sees_role(view->caller, e->role) || !evicted_point_is_reported(view->state, e)) continue;
+        if (count++ == 0) member_array(w, "evicted");
+        json_begin_object(w);
+        member_string(w, "id", point_id_text(e->id, id));
+        member_string(w, "volume", e->name);
+        member_string(w, "role", e->role);
+        member_string(w, "machine", e->machine);
+        json_end_object(w);
+    }
+    if (count) json_end_array(w);
+}
+
 void points_write(struct json_writer *w, const struct question *q, const struct view *view) {
     const struct point **all = calloc(state_point_count(view->state) + 1, sizeof(const struct point *));
     struct page page = question_page(q);
@@ -137,6 +156,7 @@ void points_write(struct json_writer *w, const struct question *q, const struct 
         if (page_takes(&page)) row_write(w, view, all[i]);
     json_end_array(w);
     member_u64(w, "left_out", page.left_out);
+    evicted_write(w, q, view);
     free(all);
 }
 

@@ -12,6 +12,11 @@ const struct evicted_point *state_evicted_point_next(const struct state *state, 
     return slab_next(&state->evicted_points, number + 1, &number);
 }
 
+bool evicted_point_is_reported(const struct state *state, const struct evicted_point *evicted) {
+    return state_cluster_ms(state) < time_add(evicted->evicted_ms, EVICTED_POINT_ALERT_MS) &&
+           !state_point(state, evicted->id);
+}
+
 /* A scheduled snapshot also makes room for its successor while that is being taken. */
 static bool is_superseded(const struct state *state, const struct point *point) {
     if (point->cause != POINT_CAUSE(SCHEDULE)) return false;

@@ -12,6 +12,8 @@
 
 /* Walks from the oldest to the newest. 0 begins, and NULL is the end. */
 const struct evicted_point *state_evicted_point_next(const struct state *state, uint64_t number);
+/* Whether the loss is still reported. The point may have been found on another machine since. */
+bool evicted_point_is_reported(const struct state *state, const struct evicted_point *evicted);
 /* Whether the point's data, or a later scheduled snapshot in its place, exists nowhere else. */
 bool point_is_only_copy(const struct state *state, const struct point *point);
 
