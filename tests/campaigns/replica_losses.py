@@ -84,11 +84,13 @@ class Scene:
         until("the conversion copies files", lambda: self.primary.attempt("test -e /run/held")[0] == 0)
 
     def write_after_recovery(self, rows: int) -> None:
-        """The kernels say which machines have the new rows, so that a wrong state of the masters cannot hide a loss."""
-        self.write(rows, self.site.machine(self.site.volume()["machine"]))
-        for machine in self.site.machines:
-            if machine.is_on and "ds:UpToDate/UpToDate" in drbd(machine):
-                self.rows[machine.name] = rows
+        """The kernels say which machines have the new rows, so that a wrong state of the masters cannot hide a loss.
+        Both must agree, because a secondary may not have noticed yet that its link is cut."""
+        home = self.site.machine(self.site.volume()["machine"])
+        self.write(rows, home)
+        linked = [one for one in self.site.machines if one.is_on and "ds:UpToDate/UpToDate" in drbd(one)]
+        if home in linked:
+            self.rows |= {machine.name: rows for machine in linked}
 
     def lose(self, machines: list[Machine]) -> None:
         """A survivor's data is gone too if a sync has begun to overwrite it, or if a conversion has deleted it."""
@@ -173,6 +175,7 @@ def moving(scene: Scene) -> None:
 def growing(scene: Scene) -> None:
     current(scene)
     scene.site.deploy("128M", "-d")
+    until("the device is being resized", lambda: "action=resize" in scene.primary.logs(), pause=0.05)
 
 
 def restoring(scene: Scene) -> None:
@@ -228,7 +231,9 @@ CASES = [f"{phase}:{losses}" for losses in LOSSES for phase in PHASES]
 def is_running(site: BackedUpSite) -> bool:
     if site.cli("ps", SERVICE, status=ANY).returncode == 1 or site.volume().get("restore_job"):
         return False
-    return any(site.machine(copy["host"]).is_on for copy in site.copies(SERVICE))
+    view = site.view(SERVICE)
+    copies = [copy for copy in view.get("copies", []) if copy.get("ready") and site.machine(copy["host"]).is_on]
+    return bool(copies) and view["services"][0]["phase"] != "updating"
 
 
 def follow_messages(scene: Scene) -> None:
