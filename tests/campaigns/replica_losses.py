@@ -261,12 +261,8 @@ def follow_messages(scene: Scene) -> None:
         time.sleep(1)
 
 
-def run_case(case: str) -> None:
-    """The directory of a failed case is kept."""
+def run_case(case: str, where: pathlib.Path) -> None:
     phase, losses = case.split(":")
-    where = pathlib.Path(tempfile.mkdtemp(prefix="replica-losses-"))
-    where.chmod(0o755)
-    say(f"running in {where}")
     with BackedUpSite(where / "c") as site:
         scene = begin(site, phase)
         PHASES[phase](scene)
@@ -277,20 +273,23 @@ def run_case(case: str) -> None:
             found, best = site.rows(), max(scene.rows.values())
             assert found >= best, f"the service has {found} rows, although {scene.rows} are left"
             scene.write_after_recovery(found + NEW_ROWS)
-    shutil.rmtree(where)
 
 
 def run_in_child(records: pathlib.Path, case: str) -> bool:
-    """A site moves its process into the network of the guests, so each case needs a process of its own."""
+    """A site moves its process into the network of the guests, so each case needs a process of its own. The directory
+    of a failed case is kept."""
+    where = pathlib.Path(tempfile.mkdtemp(prefix="replica-losses-"))
+    where.chmod(0o755)
     record, log, begun = records / f"{case}.passed", records / f"{case}.log", time.monotonic()
     record.unlink(missing_ok=True)
     with log.open("wb") as output:
-        command = [*ENCLOSE, sys.executable, "-B", __file__, "--case", case]
+        command = [*ENCLOSE, sys.executable, "-B", __file__, "--case", case, str(where)]
         child = subprocess.Popen(command, stdout=output, stderr=output)
     _, child.returncode, usage = os.wait4(child.pid, 0)
     if child.returncode == 0:
         record.touch()
-    verdict = f"FAILED, see {log}" if child.returncode else "passed"
+        shutil.rmtree(where)
+    verdict = f"FAILED, see {log} and {where}" if child.returncode else "passed"
     times = f"{time.monotonic() - begun:.0f} s, {usage.ru_utime + usage.ru_stime:.0f} s of CPU"
     print(f"{case}: {verdict} ({times})\n", end="", flush=True)
     return child.returncode == 0
@@ -301,12 +300,12 @@ def main() -> None:
     parser.add_argument("--only", default="", help="run the cases that match this expression, such as '^moving:'")
     parser.add_argument("--fresh", action="store_true", help="ignore earlier progress")
     parser.add_argument("--jobs", type=int, choices=range(1, 17), default=1, metavar="N", help="cases at a time (1)")
-    parser.add_argument("--case", choices=CASES, help=argparse.SUPPRESS)
+    parser.add_argument("--case", nargs=2, help=argparse.SUPPRESS)
     options = parser.parse_args()
     if os.geteuid():
         parser.error("the network of the guests needs root")
     if options.case:
-        run_case(options.case)
+        run_case(options.case[0], pathlib.Path(options.case[1]))
         return
     digest = hashlib.sha256(pathlib.Path(BINARY).read_bytes()).hexdigest()[:16]
     records = RUNS / f"replica-losses-{DEFAULT_KERNEL}-{digest}"
