@@ -199,6 +199,21 @@ def test_the_backup_of_a_volume_follows_the_data_that_it_has(site):
         assert backup_of(site, "shop_orders")["point"] == expected
 
 
+def test_a_restore_of_an_empty_backup_from_before_an_undo_holds_the_full_one(site):
+    site.create_volume("undone")
+    empty = back_up(site, "undone")
+    site.down("undone", *ROLE)
+    site.cli("backup", "pin", "undone")
+    site.cli("volume", "rm", "undone", *ROLE)
+    site.cli("volume", "restore", "undone", *ROLE)
+    site.rewrite("undone")
+    full = back_up(site, "undone")
+    site.cli("volume", "restore", "undone", "--from", empty)
+    back_up(site, "undone")
+    assert "held_until_wall_ms" in point(site, full)
+    site.cli("volume", "rm", "--purge", "undone", *ROLE)
+
+
 def test_a_volume_keeps_its_backups_through_removals_and_their_undo(site):
     site.shell("shop-db", "echo paid >/data/order")
     backup = back_up(site, "shop_orders")

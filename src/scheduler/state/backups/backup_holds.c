@@ -28,14 +28,15 @@ uint64_t backup_hold_ms(const struct backup_target *target) {
     return MAX(hours, UINT64_C(24) * 31 * target->keep_monthly) * HOUR_MS;
 }
 
+/* A restore of earlier data can make the volume inherit a small backup, which must not hide a later, larger one. */
 const struct point *volume_previous_backup(const struct state *state, const struct volume *volume) {
-    const struct point *previous = volume_backup(state, volume);
-    if (previous) return previous;
+    const struct point *current = volume_backup(state, volume), *newest = NULL;
+    if (current && current->id != volume->inherited_backup) return current;
     for (const struct point *p = NULL; (p = point_of_name_after(state, volume->role, volume->name, p));)
-        if (point_is_backup(p) && !p->damaged && !p->staged && (!previous || point_is_newer(p, previous)) &&
+        if (point_is_backup(p) && !p->damaged && !p->staged && (!newest || point_is_newer(p, newest)) &&
             point_volume(state, p) == volume)
-            previous = p;
-    return previous;
+            newest = p;
+    return current && (!newest || current->bytes >= newest->bytes) ? current : newest;
 }
 
 /* The newest hold always stays. Of the others, the smallest is the least likely to have data that exists nowhere
