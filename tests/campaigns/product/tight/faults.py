@@ -8,11 +8,12 @@ from collections.abc import Callable, Iterator
 from random import Random
 
 from product import rules as common_rules
-from product.model import Violation
+from product.model import Outcome, Violation
 from product.tight import rules
 from product.tight.ledger import REPLACED
 from product.tight.site import MB, REPLICA_MARGIN_MB, Point, Site, Team, require
 
+RECOVERY_ATTEMPTS = 3
 COPY_SECONDS = 20  # for a restore point to reach another machine
 
 
@@ -116,6 +117,20 @@ def is_set_aside(point: Point) -> bool:
     return point["kind"] not in ("snapshot", "backup")
 
 
+def recover(team: Team, lost_machine: str) -> Outcome:
+    """Restore points that have moved can fill the remaining machines. The error names the flag and the points."""
+    outcome = team.site.administer("backup restore --missing --yes")
+    for _ in range(RECOVERY_ATTEMPTS):
+        if team.row().get("machine") not in (None, lost_machine) or "not enough disk space" not in outcome.output:
+            break
+        for one in team.site.teams:
+            for point in one.points().values():
+                if point["id"] in outcome.output and point["kind"] != "backup":
+                    one.on_volume(f"rm --purge --point {point['id']}")
+        outcome = team.site.administer("backup restore --missing --yes --evict")
+    return outcome
+
+
 def lose_machine(team: Team) -> None:
     """Ends a seed: a volume that had a backup is recovered from that one, or from a later one. If the volume has since
     been restored to earlier data, a backup of that data is as good."""
@@ -127,7 +142,7 @@ def lose_machine(team: Team) -> None:
         one.up()
     inject(site, machine, "power_cut")
     site.trial.get("backups/recovery")  # It waits for an election.
-    outcome = site.administer("backup restore --missing --yes")
+    outcome = recover(team, machine)
     if team.row().get("machine") in (None, machine):
         raise Violation("only-copy", "a volume that had a backup is not recovered", outcome)
     stated = re.search(rf"{team.volume} on \w+: restored to \S+ \(restore point (\w+)\)", outcome.output)
