@@ -15,8 +15,10 @@
 #define LAYER_BYTES_MAX (INT64_C(1) << 44) /* so that no sum overflows */
 #define SIZES_FILE      "sizes"
 
+/* A small image may use the reserve's slack, so that a snapshot that just fits does not cost another restore point. */
 int pull_space_require(const struct pull *p, uint64_t bytes, struct err *err) {
-    return job_space_require(p->job, p->cache.dir_fd, bytes + disk_room_of(p->cache.dir_fd).reserve, err);
+    const struct disk_room room = disk_room_of(p->cache.dir_fd);
+    return room.bytes >= bytes + room.low ? 0 : job_space_require(p->job, p->cache.dir_fd, bytes + room.reserve, err);
 }
 
 static json_t *manifest_fetch(const struct pull *p, const char *source, const char *tls_flag) {

@@ -71,6 +71,7 @@ static void size_take(struct volume *volume, uint64_t bytes) {
     const bool is_news = !volume->measured || change > volume->bytes / 100;
     volume->growth -= volume->growth / GROWTH_DECAY;
     if (is_news && bytes > volume->bytes && volume->writers) volume->growth += change;
+    if (is_news && bytes < volume->bytes) volume->growth -= MIN(volume->growth, change);
     if (is_news) volume->bytes = bytes;
     volume->measured = true;
     volume->measure_ms = clock_mono_ms() + MEASURE_MS;

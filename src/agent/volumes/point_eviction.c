@@ -20,6 +20,7 @@
 #define GLANCE_US     20000
 #define REMEASURE_US  200000
 #define GROWTH_MIN    (1u << 20)
+#define FRESH_WEIGHT  8 /* of the growth since the last measurement, against earlier growth */
 #define INODES_FULL   64
 #define SPARE_SHARE   4 /* Spares take at most this part of the space that would be free without them. */
 
@@ -77,7 +78,8 @@ static void growing_role_update(const struct volumes *v, uint64_t limit_us) {
         uint64_t growth = volume->growth;
         if (limit_us && volume->writers) {
             const struct volume_size size = volume_size_now(volume, (end_us - MIN(end_us, clock_mono_us())) / left--);
-            growth += size.bytes - MIN(size.bytes, volume->bytes) + (size.is_exact ? 0 : unknown_growth);
+            growth +=
+                FRESH_WEIGHT * (size.bytes - MIN(size.bytes, volume->bytes) + (size.is_exact ? 0 : unknown_growth));
         }
         if (growth <= most) continue;
         most = growth;
