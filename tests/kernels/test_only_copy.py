@@ -125,6 +125,8 @@ def test_the_undo_of_a_large_volume_reuses_both_images(tmp_path):
         inodes = image_inodes(primary), image_inodes(secondary)
         site.remove()
         trashed = [one for one in site.points() if one["cause"] == "removal"]
+        ballast = f"{primary.work_dir}/ballast"
+        primary.run(f"fallocate -l $(( $(df -k --output=avail {primary.work_dir} | tail -1) - 80 * 1024 ))K {ballast}")
         site.do("stack", "rollback", "app")
         assert site.rows() == 82
         assert site.sides() == (primary, secondary)

@@ -92,11 +92,14 @@ int heartbeat_write(struct worker *w, struct err *err) {
 
 /* ---- files and loop devices ---- */
 
+static bool is_metadata(const char *name) {
+    return strncmp(name, REPLICA_META, strlen(REPLICA_META)) == 0;
+}
+
 /* The metadata have 36 KiB and one bit for each block. */
 static uint64_t bytes_for(const struct worker *w, const char *name) {
     uint64_t blocks = (w->job.metadata.order.view.size + BLOCK_BYTES - 1) / BLOCK_BYTES;
-    return strncmp(name, REPLICA_META, strlen(REPLICA_META)) == 0 ? (blocks / 8 / MEBIBYTE + 2) * MEBIBYTE
-                                                                  : blocks * BLOCK_BYTES;
+    return is_metadata(name) ? (blocks / 8 / MEBIBYTE + 2) * MEBIBYTE : blocks * BLOCK_BYTES;
 }
 
 static int file_open(int dir_fd, const char *name, int flags, struct err *err) {
@@ -108,20 +111,21 @@ static bool space_await(const struct worker *w, int fd, uint64_t bytes, char ret
     disk_requester_set(
         (struct disk_requester){w->job.metadata.order.view.role, w->job.keeps_points ? DISK_FOR_OTHER : DISK_FOR_TASK});
     int cache_fd = openat(w->work_fd, CACHE_DIRECTORY, O_PATH | O_CLOEXEC);
-    bool available = disk_space_await(cache_fd, fd, bytes + SPARED_BYTES, DISK_OPTIONAL);
+    bool available = disk_space_await(cache_fd, fd, bytes, DISK_OPTIONAL);
     (void)disk_notice_get(cache_fd, ret_notice);
     if (cache_fd >= 0) (void)close(cache_fd);
     return available;
 }
 
-/* An attempt that cannot succeed is not made, because it would fill the agent's disk for a moment. */
+/* An attempt that cannot succeed is not made, because it would fill the agent's disk for a moment. The small metadata
+ * file needs no margin, so that an undo that reuses its image works on a tight disk, and evicts nothing. */
 static int file_grow(const struct worker *w, int fd, const char *name, struct err *err) {
     struct stat st;
     off_t bytes = (off_t)bytes_for(w, name);
     if (fstat(fd, &st) != 0) return err_sys(err, errno, "inspecting the %s file", name);
     if (st.st_size >= bytes) return 0;
     char notice[DISK_NOTICE_BYTES];
-    if (!space_await(w, fd, (uint64_t)(bytes - st.st_size), notice))
+    if (!space_await(w, fd, (uint64_t)(bytes - st.st_size) + (is_metadata(name) ? 0 : SPARED_BYTES), notice))
         return err_set(err, ERR_LIMIT, "not enough free space on the agent's disk for an x-size of %" PRIu64 "M%s",
                        w->job.metadata.order.view.size / MEBIBYTE, notice);
     int rc = CRASH_POINT("replica", fallocate(fd, 0, st.st_size, bytes - st.st_size));
