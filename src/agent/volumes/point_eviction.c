@@ -63,8 +63,8 @@ static bool is_being_captured(const struct volumes *v, const Conclave__Points__P
 }
 
 /* Finds the role of the volume that has grown most recently. The background measurement misses a fast writer, so the
- * volumes that have a writer share `limit_us` for a new one. If a volume has too many files for that, it is blamed unless
- * another one has grown by more than the disk's reserve. */
+ * volumes that have a writer share `limit_us` for a new one. If a volume has too many files for that, it is blamed
+ * unless another one has grown by more than the disk's reserve. */
 static void growing_role_update(const struct volumes *v, uint64_t limit_us) {
     const uint64_t end_us = clock_mono_us() + limit_us;
     const uint64_t unknown_growth = limit_us ? disk_room_of(v->options.store->work_fd).reserve : 0;

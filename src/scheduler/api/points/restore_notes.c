@@ -107,7 +107,8 @@ static void image_compare(struct notes *notes, const struct writer *writer) {
 
 /* ---- newer data ---- */
 
-/* A recovery uses a backup, but another machine may have a later snapshot of the lost volume, or its earlier directory. */
+/* A recovery uses a backup, but another machine may have a later snapshot of the lost volume, or its earlier
+ * directory. */
 static void newer_point_find(struct notes *notes, const struct volume_job_item *item) {
     const struct point *backup = state_point(notes->state, item->point), *newest = backup;
     if (!item->recovers || !backup) return;

@@ -50,8 +50,8 @@ static bool is_stored_at(const struct review *r, const uint8_t machine[16]) {
     return uuid_same(r->point->home, machine) || (mirror && mirror_has_data(r->state, mirror));
 }
 
-/* A machine that is drained together with its volumes may be retired. Scheduled snapshots are taken again elsewhere, and
- * the points of a replicated volume follow its replicas. */
+/* A machine that is drained together with its volumes may be retired. Scheduled snapshots are taken again elsewhere,
+ * and the points of a replicated volume follow its replicas. */
 static bool is_evacuated(const struct review *r) {
     if (!r->home || !r->home->drained || !r->home->move_volumes) return false;
     return r->point->cause != POINT_CAUSE(SCHEDULE) && !r->point->replicated_bytes &&
