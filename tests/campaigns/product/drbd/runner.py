@@ -5,6 +5,7 @@ import concurrent.futures
 import dataclasses
 import functools
 import itertools
+import os
 import pathlib
 from collections.abc import Callable, Collection
 from random import Random
@@ -147,7 +148,7 @@ class Runner:
 
 
 def linux_of(plan: Plan) -> str:
-    return list(KERNELS)[plan.seed % 2]
+    return os.environ.get("CONCLAVE_KERNEL") or list(KERNELS)[plan.seed % 2]
 
 
 def guest_testbed(plan: Plan, where: pathlib.Path, disk_mb: int) -> Testbed:
