@@ -67,6 +67,6 @@ const char *mirror_error(const struct volumes *v, const Conclave__PointLink__Mir
     const struct mirror_failure *f = failure_find(v, order->point->id);
     if (points_find(v, order->point->id)) return NULL;
     if (f && (order->moves || f->count >= ALERT_FAILURES)) return f->error;
-    if (v->points->fetches_mirror || order->point->bytes <= point_space_for_mirrors(v)) return NULL;
+    if (v->points->fetches_mirror || point_space_fits(v, order)) return NULL;
     return "the machine does not have enough free disk space; free some, or purge older restore points";
 }

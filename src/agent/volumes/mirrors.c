@@ -158,11 +158,10 @@ static bool precedes(const MirrorOrder *a, const MirrorOrder *b) {
 
 static const MirrorOrder *order_next(const struct mirrors *m) {
     const Conclave__PointLink__Orders *orders = m->owner->points->orders;
-    const uint64_t space = orders->n_mirrors ? point_space_for_mirrors(m->owner) : 0;
     const MirrorOrder *best = NULL;
     for (size_t i = 0; i < orders->n_mirrors; i++) {
         const MirrorOrder *order = orders->mirrors[i];
-        if ((best && !precedes(order, best)) || order->point->bytes > space) continue;
+        if ((best && !precedes(order, best)) || !point_space_fits(m->owner, order)) continue;
         if (!points_find(m->owner, order->point->id) && mirror_is_due(m->owner, order->point->id)) best = order;
     }
     return best;

@@ -28,6 +28,14 @@ uint64_t point_space_for_mirrors(const struct volumes *v) {
     return available - MIN(available, tight_bytes(room));
 }
 
+/* A moved point would leave a tight disk again. A second copy yields to any other use, so it needs less margin. */
+bool point_space_fits(const struct volumes *v, const Conclave__PointLink__MirrorOrder *order) {
+    const struct disk_room room = disk_room_of(v->options.store->work_fd);
+    const uint64_t margin =
+        order->moves ? tight_bytes(room) : MAX(room.reserve + room.reserve / 4, room.total_bytes / TIGHT_SHARE);
+    return order->point->bytes + margin <= available_bytes(v, room);
+}
+
 /* A trash entry with a manifest has been moved here, so its volume is filled again elsewhere. An image has its twin on
  * the secondary's machine, and the undo needs both in place. */
 static bool crowds(const struct stored_point *point, struct disk_room room) {

@@ -7,6 +7,7 @@
 
 /* Returns the bytes that mirrors can take without making the disk tight. */
 uint64_t point_space_for_mirrors(const struct volumes *v);
+bool point_space_fits(const struct volumes *v, const Conclave__PointLink__MirrorOrder *order);
 /* Returns the oldest trash entry with the volume's name that is larger than the free space, or NULL. */
 struct stored_point *crowding_predecessor(const struct volume *volume);
 /* Whether a new writer should wait a moment, because that entry is about to move away. */
