@@ -12,7 +12,6 @@
 #include "agent/common/tree.h"
 #include "agent/volumes/disk/directories.h"
 #include "agent/volumes/disk/replica_place.h"
-#include "agent/volumes/snapshots.h"
 #include "agent/volumes/volumes_private.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -158,7 +157,6 @@ static void on_emptied(uv_work_t *work, int status) {
     (void)status;
     c->empties = false;
     if (!c->delete_error.code) {
-        if (!atomic_load(&c->closing)) snapshots_run(c->owner);
         background_run(c);
         return;
     }
