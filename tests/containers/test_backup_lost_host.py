@@ -73,7 +73,7 @@ def site():
         deploy(made, schema=2)
         (made.where / "allowed").unlink()
         yield made
-    subprocess.run(["umount", "--lazy", made.agents[1].dir], check=True)
+    subprocess.run(["umount", "--lazy", made.agents[1].dir], check=False)  # A later cluster may have hidden it.
 
 
 def prompt(site):
