@@ -151,9 +151,11 @@ def test_a_drain_takes_the_trash_along(bed):
     up_on_small_disk(bed, "retired", ANYWHERE)
     load(bed, "retired", "first", 1)
     remove(bed, "retired")
-    assert "only copy of 1 restore point" in bed.text("agent", "drain", "a1", "--wait")
     try:
-        assert "only copy" not in bed.text("agent", "drain", "a1", "--move-volumes", "--wait")
+        left = bed.text("agent", "drain", "a1", "--wait")
+        assert "only copy of 1 restore point" in left and "can be taken away" not in left
+        moved = bed.text("agent", "drain", "a1", "--move-volumes", "--wait")
+        assert "only copy" not in moved and "can be taken away" in moved
         assert [row["machine"] for row in points(bed, "retired")] == ["a2"]
     finally:
         bed.cli("agent", "undrain", "a1")

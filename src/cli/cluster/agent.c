@@ -98,11 +98,17 @@ void last_agent_warn(const struct options *o, const char *way_back) {
     arena_done(&arena);
 }
 
-static void drain_tell(const Conclave__Admin__Agent *a, bool has_volumes) {
+static const char *drained_verdict(const struct options *o, const char *agent_id, bool has_volumes) {
+    if (has_volumes) return "but it still has volumes";
+    if (points_left_on(o, agent_id, false).count) return "but it still has the only copy of a restore point";
+    return "it can be taken away";
+}
+
+static void drain_tell(const struct options *o, const Conclave__Admin__Agent *a, bool has_volumes) {
     char time[32];
     if (a->running == 0) {
         printf("%s (%s) is drained: no task runs there; %s\n", a->id, a->hostname,
-               has_volumes ? "but it still has volumes" : "it can be taken away");
+               drained_verdict(o, a->id, has_volumes));
         return;
     }
     printf("%s (%s) is draining: it gets no new tasks; %u still run%s there", a->id, a->hostname, a->running,
@@ -158,7 +164,7 @@ static int drain_judge(struct drain *d, const Conclave__Admin__Agent *a) {
     for (size_t i = 0; i < a->n_waits; i++)
         waits = crc32c(waits, a->waits[i], strlen(a->waits[i]));
     bool news = d->told != a->running || d->told_waits != waits || (a->running == 0 && d->told_volumes && !volumes);
-    if (d->o->output == OUTPUT_TABLE && news) drain_tell(a, volumes > 0);
+    if (d->o->output == OUTPUT_TABLE && news) drain_tell(d->o, a, volumes > 0);
     if (a->move_volumes && d->told == UINT32_MAX) volumes_report_secondary_moves(d->o, a->id);
     d->told_waits = waits;
     d->told = a->running;
