@@ -14,6 +14,7 @@ from product.trial import Trial
 OUTAGE_SECONDS = 60 + 30  # The rule's minute, and an allowance for a busy test machine.
 PROPAGATION_SECONDS = 30
 AT_REST = ("running", "finished", "scheduled")
+FLAPPING_PAUSE_MAX = 600  # Seconds.
 # docs/reference/CONTAINER-RUNTIME.md: the bridge network belongs to the agent, which creates it on first use.
 AGENT_BRIDGE = re.compile(
     r"""\w+: (link conclave0|# Warning.*|rule (}|table ip (nat|mangle) {|chain (PRE|POST)ROUTING {|type .* accept;"""
@@ -192,6 +193,16 @@ def check_alerts_resolved(trial: Trial) -> None:
     troubled = {one["name"] for one in trial.get("services").get("services", []) if one["trouble"]}
     if stale := [alert for alert in trial.alerts() if alert[1] not in troubled | trial.tolerated_alarms]:
         raise Violation("truth", "an alert stays open after its problem has cleared", stale)
+
+
+def await_alerts_resolved(trial: Trial) -> None:
+    """A flapping problem stays active for twice its longest pause (docs/reference/ALERT-RULES.md#entries)."""
+    entries = [entry for one in trial.get("incidents").get("incidents", []) for entry in one["timeline"]]
+    flapping = [one for one in entries if one["count"] > 1 and one["kind"] != "machines" and "ended_wall_ms" not in one]
+    longest_pause = min(max((one["duration_ms"] / 1000 for one in flapping), default=0), FLAPPING_PAUSE_MAX)
+    if flapping:
+        trial.note(f"# Flapping: {[(one['kind'], one['name'], one['count']) for one in flapping]}")
+    trial.eventually(lambda: check_alerts_resolved(trial), trial.patience + 2 * longest_pause)
 
 
 def check_no_crashes(trial: Trial) -> None:

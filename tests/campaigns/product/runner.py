@@ -208,7 +208,7 @@ class Runner:
                 self.for_each_stack(self.finish_stack)
                 trial.eventually(self.remove_everything)
                 trial.eventually(lambda: rules.check_no_leftovers(trial))
-                trial.eventually(lambda: rules.check_alerts_resolved(trial))
+                rules.await_alerts_resolved(trial)
         with trial.judging():
             rules.check_no_crashes(trial)
 

@@ -142,8 +142,9 @@ class Runner:
                 self.run_round(one)
         self.for_each(self.remove)
         if not self.is_over:
-            for check in rules.check_no_leftovers, rules.check_healthy, rules.check_alerts_resolved:
+            for check in rules.check_no_leftovers, rules.check_healthy:
                 trial.eventually(functools.partial(check, trial))
+            rules.await_alerts_resolved(trial)
             remedies.check_advice(trial)
 
 
