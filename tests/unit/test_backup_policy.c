@@ -47,6 +47,19 @@ static void a_lost_machine_fails_the_run_and_keeps_its_last_backup(void **unused
     assert_int_equal(latest()->volumes[0]->point->id, last);
 }
 
+static void a_backup_from_the_future_yields_to_the_points_of_a_later_volume(void **unused) {
+    (void)unused;
+    runs_succeed(1);
+    struct point future = *volume_backup(m.w.state, family_after(state_family(m.w.state, ROLE, "files"), NULL));
+    future.wall_ms += 2 * DAY_MS;
+    future.mark[0] ^= 1;
+    future.number = UINT64_MAX;
+    assert_false(backup_is_misdated(m.w.state, &future, wall_ms()));
+    future.number = 0;
+    assert_true(backup_is_misdated(m.w.state, &future, wall_ms()));
+    assert_false(backup_is_misdated(m.w.state, &future, future.wall_ms));
+}
+
 static void a_failing_target_ends_the_run_and_is_retried(void **unused) {
     (void)unused;
     m.failure = BACKUP_WORK_FAILURE(UNREACHABLE);
@@ -423,6 +436,7 @@ int main(void) {
         TEST(retention_deletes_only_what_no_kept_manifest_names),
         TEST(the_schedule_backs_up_every_day_and_a_missed_day_is_late),
         TEST(a_lost_machine_fails_the_run_and_keeps_its_last_backup),
+        TEST(a_backup_from_the_future_yields_to_the_points_of_a_later_volume),
         TEST(a_failing_target_ends_the_run_and_is_retried),
         TEST(an_upload_continues_across_a_leader_change),
         TEST(only_the_largest_and_the_newest_holds_of_a_volume_stay),

@@ -31,7 +31,7 @@ static int default_find(struct service_client *c, const struct volume_query *q, 
     *ret = NULL;
     for (size_t i = 0; i < list->n_points; i++) {
         PointRow *point = list->points[i];
-        if (!strcmp(point->state, "removing") || !strcmp(point->cause, "export")) continue;
+        if (!strcmp(point->state, "removing") || !strcmp(point->cause, "export") || point->misdated) continue;
         bool is_candidate =
             !strcmp(point->kind, "snapshot") || point_row_is_backup(point) || !strcmp(point->cause, "removal");
         if (is_candidate && (!*ret || is_better_source(point, *ret))) *ret = point;

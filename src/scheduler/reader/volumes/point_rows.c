@@ -101,6 +101,7 @@ static void row_write(struct json_writer *w, const struct view *view, const stru
         member_u64(w, "held_until_wall_ms", time_add(clock_wall_ms(), view_ms_until(view, point->held_until_ms)));
     mirrors_write(w, view->state, point);
     if (point->leaving) member_bool(w, "disk_tight", true);
+    if (backup_is_misdated(view->state, point, clock_wall_ms())) member_bool(w, "misdated", true);
     json_end_object(w);
 }
 

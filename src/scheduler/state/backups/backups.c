@@ -5,6 +5,7 @@
 
 #include "scheduler/state/points/protections.h"
 #include "scheduler/state/volumes/volume_change.h"
+#include "scheduler/state/wall_time.h"
 
 #define SNAPSHOT_DIGITS 64
 #define POINT_ID_DIGITS 12
@@ -125,6 +126,21 @@ static const struct point *newest_backup(const struct state *state, const struct
 
 const struct point *point_mark_backup(const struct state *state, const struct point *point) {
     return newest_of_mark(state, point->mark, &(struct backup_filter){point->role, point->name, UINT64_MAX});
+}
+
+static bool has_current_data(const struct point *p) {
+    if (p->kind == POINT_KIND(TRASH)) return p->cause == POINT_CAUSE(REMOVAL) && p->has_origin;
+    return p->kind == POINT_KIND(SNAPSHOT) || (point_is_backup(p) && p->upload);
+}
+
+bool backup_is_misdated(const struct state *state, const struct point *backup, uint64_t wall_ms) {
+    if (!point_is_backup(backup) || !wall_is_in_future(backup->wall_ms, wall_ms)) return false;
+    const struct volume *successor = point_volume(state, backup);
+    for (const struct point *p = NULL; (p = point_of_name_after(state, backup->role, backup->name, p));) {
+        if (p->number < backup->number || p->wall_ms >= backup->wall_ms || uuid_same(p->mark, backup->mark)) continue;
+        if (has_current_data(p) && !p->removing && point_volume(state, p) == successor) return true;
+    }
+    return false;
 }
 
 const struct point *volume_backup(const struct state *state, const struct volume *volume) {

@@ -42,6 +42,9 @@ const struct image_backup *image_backup(const struct state *state, const struct 
 const struct point *volume_backup(const struct state *state, const struct volume *volume);
 /* The same for the volume that a point was taken from, which may be gone. */
 const struct point *point_mark_backup(const struct state *state, const struct point *point);
+/* Whether a clock that was ahead has dated the backup after a point with newer data. The backup of a volume that has
+ * been replaced keeps such a date, because the retention depends on it. Only the order of the log shows the error. */
+bool backup_is_misdated(const struct state *state, const struct point *backup, uint64_t wall_ms);
 /* As volume_backup, but among the backups that precede a manifest. Only those survive the loss of the
  * masters. */
 const struct point *volume_published_backup(const struct state *state, const struct volume *volume);
