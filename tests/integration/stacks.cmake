@@ -47,6 +47,7 @@ conclave_pytest(test_backup_lost_host ../containers/test_backup_lost_host.py 900
 conclave_pytest(test_backup_holds ../containers/test_backup_holds.py 900)
 conclave_pytest(test_backup_images ../containers/test_backup_images.py 900)
 conclave_pytest(test_backup_placement ../containers/test_backup_placement.py 900)
+conclave_pytest(test_delayed_space ../containers/test_delayed_space.py 300)
 conclave_pytest(test_backup_sparse ../containers/test_backup_sparse.py 900)
 conclave_pytest(test_backup_bucket_policy ../containers/test_backup_bucket_policy.py 900)
 conclave_pytest(test_tight_trash ../containers/test_tight_trash.py 900)

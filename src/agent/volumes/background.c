@@ -2,12 +2,16 @@
  * The slow work on volumes, done on the loop's thread pool: measuring them, and deleting discarded directories. */
 #include <dirent.h>
 #include <fcntl.h>
+#include <linux/magic.h>
+#include <poll.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
+#include "agent/common/disk_room.h"
 #include "agent/common/disk_usage.h"
 #include "agent/common/tree.h"
 #include "agent/volumes/disk/directories.h"
@@ -21,7 +25,8 @@
 #define SLICE_MAX_US    1000000 /* A longer one was stopped, and must not put off the next for hours. */
 #define PAUSE_FACTOR    25      /* measuring pauses so many times as long as it has worked */
 #define DELETE_AGAIN_MS 60000
-#define GROWTH_DECAY    16 /* Each measurement forgets this part of the growth. */
+#define FREEING_MS      100 /* without more free space, after which a deletion counts as complete */
+#define GROWTH_DECAY    16  /* Each measurement forgets this part of the growth. */
 
 struct background {
     struct volumes *owner;
@@ -142,6 +147,20 @@ static void parent_empty(struct background *c, int dir_fd, const char *parent) {
     if (dir) (void)closedir(dir);
 }
 
+/* XFS frees the blocks of deleted files in the background, and Btrfs at its next commit. Until the free space shows
+ * that, a shortage seems to last, and would evict one restore point after the other. */
+static void freed_space_await(const struct background *c, int work_fd) {
+    struct statfs disk;
+    if (fstatfs(work_fd, &disk) != 0 || disk.f_type == EXT4_SUPER_MAGIC || disk.f_type == TMPFS_MAGIC) return;
+    if (disk.f_type == BTRFS_SUPER_MAGIC) (void)syncfs(work_fd);
+    struct disk_room before, now = disk_room_of(work_fd);
+    do {
+        before = now;
+        (void)poll(NULL, 0, FREEING_MS);
+        now = disk_room_of(work_fd);
+    } while (disk_room_is_more(now, before) && !atomic_load(&c->closing));
+}
+
 static void discarded_delete(uv_work_t *work) {
     struct background *c = work->data;
     DIR *dir = dir_list(c->owner->options.store->work_fd, VOLUMES_DIRECTORY);
@@ -150,6 +169,7 @@ static void discarded_delete(uv_work_t *work) {
         if (e->d_name[0] != '.') parent_empty(c, dirfd(dir), e->d_name);
     if (dir) (void)closedir(dir);
     parent_empty(c, c->owner->options.store->work_fd, REPLICAS_DIRECTORY);
+    freed_space_await(c, c->owner->options.store->work_fd);
 }
 
 static void on_emptied(uv_work_t *work, int status) {
