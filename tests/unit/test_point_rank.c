@@ -67,6 +67,20 @@ static void the_role_that_causes_a_shortage_loses_its_only_copies_first(void **s
     assert_true(point_eviction_order(&own_trash) < point_eviction_order(&other_manual));
 }
 
+static void a_mirrored_point_goes_before_the_only_copies_of_its_role_but_yields_to_nothing_more(void **state) {
+    (void)state;
+    for (unsigned bits = 0; bits < COMBINATIONS; bits++) {
+        const struct point_facts only = facts_of(bits);
+        struct point_facts mirrored = only;
+        mirrored.is_mirrored = true;
+        const struct point_facts new_trash = {.is_mirrored = true, .is_young = true, .is_of_role = only.is_of_role};
+        assert_true((point_eviction_order(&new_trash) < point_eviction_order(&only)) ==
+                    (point_rank(&only) >= RANK_ONLY_COPY));
+        for (enum disk_purpose purpose = DISK_FOR_OTHER; purpose <= DISK_FOR_TASK; purpose++)
+            assert_true(point_yields_to(&mirrored, purpose) == point_yields_to(&only, purpose));
+    }
+}
+
 static void only_a_scheduled_snapshot_yields_to_the_next_scheduled_one(void **state) {
     (void)state;
     for (unsigned bits = 0; bits < COMBINATIONS; bits++) {
@@ -87,6 +101,7 @@ int main(void) {
         cmocka_unit_test(only_a_scheduled_snapshot_yields_to_the_next_scheduled_one),
         cmocka_unit_test(a_role_makes_space_with_its_own_points),
         cmocka_unit_test(a_duplicate_yields_to_everything_but_another_mirror),
+        cmocka_unit_test(a_mirrored_point_goes_before_the_only_copies_of_its_role_but_yields_to_nothing_more),
         cmocka_unit_test(the_role_that_causes_a_shortage_loses_its_only_copies_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

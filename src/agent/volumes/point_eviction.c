@@ -24,27 +24,22 @@
 #define INODES_FULL   64
 #define SPARE_SHARE   4 /* Spares take at most this part of the space that would be free without them. */
 
+static bool ids_contain(const uint64_t *ids, size_t count, uint64_t id) {
+    for (size_t i = 0; i < count; i++)
+        if (ids[i] == id) return true;
+    return false;
+}
+
 /* A new snapshot is still in its snapshot order until the leader lists it as an upload. */
 static bool awaits_upload(const struct points *p, const Conclave__Points__Point *m) {
     if (!p->orders || m->cause != CONCLAVE__POINTS__CAUSE__SCHEDULE) return false;
     for (size_t i = 0; i < p->orders->n_snapshots; i++)
         if (p->orders->snapshots[i]->job == m->job) return true;
-    for (size_t i = 0; i < p->orders->n_uploads; i++)
-        if (p->orders->uploads[i] == m->id) return true;
-    return false;
+    return ids_contain(p->orders->uploads, p->orders->n_uploads, m->id);
 }
 
 bool points_is_spare(const struct points *p, const Conclave__Points__Point *m) {
-    for (size_t i = 0; p->orders && i < p->orders->n_spares; i++)
-        if (p->orders->spares[i] == m->id) return true;
-    return false;
-}
-
-/* Without a leader, the agent would not learn that the other machine has lost the point. */
-static bool is_duplicate(const struct points *p, const Conclave__Points__Point *m) {
-    for (size_t i = 0; p->orders_current && i < p->orders->n_duplicates; i++)
-        if (p->orders->duplicates[i] == m->id) return true;
-    return false;
+    return p->orders && ids_contain(p->orders->spares, p->orders->n_spares, m->id);
 }
 
 static bool has_successor(const struct points *p, const struct stored_point *point) {
@@ -100,7 +95,10 @@ static struct point_facts facts_of(const struct volumes *v, const struct stored_
     const Conclave__Points__Point *m = point->metadata;
     struct point_facts facts = {.is_young = MAX(m->wall_ms, m->stored_wall_ms) + PROTECTION_MS > clock_wall_ms(),
                                 .is_of_role = causes(v, demand, m->role)};
-    facts.is_duplicate = is_duplicate(v->points, m);
+    /* Without a leader, the agent would not learn that the other machine has lost the point. */
+    const Conclave__PointLink__Orders *current = v->points->orders_current ? v->points->orders : NULL;
+    facts.is_duplicate = current && ids_contain(current->duplicates, current->n_duplicates, m->id);
+    facts.is_mirrored = current && ids_contain(current->mirrored, current->n_mirrored, m->id);
     if (m->kind != CONCLAVE__POINTS__KIND__SNAPSHOT) return facts;
     facts.is_manual = m->cause == CONCLAVE__POINTS__CAUSE__MANUAL;
     facts.is_scheduled = m->cause == CONCLAVE__POINTS__CAUSE__SCHEDULE;

@@ -13,7 +13,8 @@ enum point_rank point_rank(const struct point_facts *point) {
 unsigned point_eviction_order(const struct point_facts *point) {
     const enum point_rank rank = point_rank(point);
     if (rank < RANK_ONLY_COPY) return 2 * rank + !point->is_of_role;
-    return 2 * (RANK_ONLY_COPY + !point->is_of_role) + (rank == RANK_RECENT);
+    const unsigned within_role = point->is_mirrored && !point->awaits_upload ? 0 : 1 + (rank == RANK_RECENT);
+    return 2 * RANK_ONLY_COPY + 3 * !point->is_of_role + within_role;
 }
 
 bool point_yields_to(const struct point_facts *point, enum disk_purpose purpose) {

@@ -18,6 +18,7 @@ enum point_rank {
 
 struct point_facts {
     bool is_spare, is_duplicate;
+    bool is_mirrored; /* It yields like an only copy, because its mirror may be evicted at any time, but goes first. */
     bool is_manual, is_scheduled, is_deployment; /* all false: it is the trash, replaced data or an export */
     bool has_successor;                          /* its volume has a newer snapshot with the same cause */
     bool awaits_upload;

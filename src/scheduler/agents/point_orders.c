@@ -399,6 +399,7 @@ bool point_orders_make(const struct volume_job_scene *scene, const struct agent 
     for (const struct point *p = NULL; (p = point_of_agent_after(state, agent, p));) {
         if (p->removing) APPEND(&o, ret, deletions, p->id);
         if (point_is_spare(state, p)) APPEND(&o, ret, spares, p->id);
+        if (point_is_mirrored(state, p)) APPEND(&o, ret, mirrored, p->id);
         if (is_being_fetched(state, p)) APPEND(&o, ret, mirror_sources, source_make(&o, p));
     }
     mirrors_add(&o);
