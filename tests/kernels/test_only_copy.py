@@ -13,6 +13,13 @@ def image_inodes(machine):
     return machine.run(f"find {machine.work_dir}/replicas -name image -printf '%i\\n'").split()
 
 
+def fill_disk(machine, free_mb):
+    """Returns the path of the file that takes the rest."""
+    ballast, free_kb = f"{machine.work_dir}/ballast", f"$(df -k --output=avail {machine.work_dir} | tail -1)"
+    machine.run(f"fallocate -l $(( {free_kb} - {free_mb} * 1024 ))K {ballast}")
+    return ballast
+
+
 def choose(site, machine):
     """Repeats the command until it is accepted. Returns its output, and the seconds that this has taken."""
     begun = time.monotonic()
@@ -125,8 +132,7 @@ def test_the_undo_of_a_large_volume_reuses_both_images(tmp_path):
         inodes = image_inodes(primary), image_inodes(secondary)
         site.remove()
         trashed = [one for one in site.points() if one["cause"] == "removal"]
-        ballast = f"{primary.work_dir}/ballast"
-        primary.run(f"fallocate -l $(( $(df -k --output=avail {primary.work_dir} | tail -1) - 80 * 1024 ))K {ballast}")
+        fill_disk(primary, free_mb=80)
         site.do("stack", "rollback", "app")
         assert site.rows() == 82
         assert site.sides() == (primary, secondary)
@@ -149,6 +155,32 @@ def test_the_undo_of_a_large_volume_reuses_both_images(tmp_path):
         assert image_inodes(secondary) and image_inodes(third)
         site.do("volume", "rm", "--purge", VOLUME, status=ANY)
         until("the purge has deleted both images", lambda: not image_inodes(secondary) + image_inodes(third))
+
+
+def test_a_snapshot_from_just_before_a_removal_survives_the_primary(tmp_path):
+    with ReplicaSite(tmp_path / "c", machines=2) as site:
+        site.deploy()
+        primary, secondary = site.sides()
+        site.write(30)
+        ballast = fill_disk(secondary, free_mb=99)  # The mirror cannot finish before the removal.
+        site.do("volume", "snapshot", VOLUME)
+        site.write(31)
+        site.remove()
+        assert [one["state"] for one in site.await_point("manual").get("mirrors", [])] != ["available"]
+        secondary.run(f"rm {ballast}")
+        until(
+            "the snapshot is mirrored",
+            lambda: [one["state"] for one in site.await_point("manual").get("mirrors", [])] == ["available"],
+        )
+
+        primary.power_cut()
+        first = site.cli("stack", "rollback", "app", status=ANY, timeout=2 * PATIENCE_S)
+        if first.returncode:
+            assert "repeat the command" in first.stderr
+            site.do("stack", "rollback", "app")
+        assert site.rows() == 31
+        site.do("volume", "restore", VOLUME, "--from", site.await_point("manual")["id"])
+        assert site.rows() == 30
 
 
 def test_a_stale_secondary_is_not_used_for_an_undo(tmp_path):

@@ -25,6 +25,7 @@ struct disk {
     bool has[POINTS + 1], damaged[POINTS + 1], ordered[POINTS + 1];
     uint64_t leaving, evicted; /* a point, or 0 */
     uint64_t space;
+    size_t mirrored; /* how many of its points the leader lists as having a mirror */
     bool is_away, fails;
 };
 
@@ -33,6 +34,7 @@ static struct arena arena;
 static struct disk disks[AGENTS + 1];
 static struct mirror_policy policy;
 static uint8_t mark[16];
+static uint64_t trash; /* the point that is a replica in the trash, or 0 */
 
 static const struct state *state(void) {
     return rig.w.state;
@@ -74,12 +76,14 @@ static void report(uint32_t n) {
     writer.service = (char *)"db";
     writer.index = origin.n_writers = 1;
     origin.writers = &writers;
+    origin.has_replicated_bytes = trash != 0;
+    origin.replicated_bytes = trash ? REPLICA_BYTES_LEAST : 0;
     for (uint64_t id = 1; id <= POINTS; id++) {
         points[id] = (Conclave__Points__Point)CONCLAVE__POINTS__POINT__INIT;
         Conclave__Points__Point *p = &points[id];
         p->id = p->wall_ms = id;
-        p->kind = POINT_KIND(SNAPSHOT);
-        p->cause = POINT_CAUSE(MANUAL);
+        p->kind = id == trash ? POINT_KIND(TRASH) : POINT_KIND(SNAPSHOT);
+        p->cause = id == trash ? POINT_CAUSE(REMOVAL) : POINT_CAUSE(MANUAL);
         p->role = (char *)"*";
         p->volume = (char *)"data";
         p->mark = (ProtobufCBinaryData){sizeof mark, mark};
@@ -116,6 +120,7 @@ static void obey(uint32_t n) {
         if (is_last && !state_point(state(), id)->removing) fail_msg("agent %u is to delete the only copy", n);
         disk->has[id] = disk->damaged[id] = false;
     }
+    disk->mirrored = orders.n_mirrored;
     for (size_t i = 0; i < orders.n_mirrors; i++) {
         const uint64_t id = orders.mirrors[i]->point->id;
         const struct disk *source = &disks[home_of(id)];
@@ -183,6 +188,7 @@ static void deploy_replicated(void) {
 static int set_up(void **unused) {
     (void)unused;
     policy = (struct mirror_policy){.propose = propose, .machine_of = machine_of};
+    trash = 0;
     arena_init(&arena, 256u << 20);
     rig_open(&rig, AGENTS, (struct make_amount){.cpus = 4, .mem = 4000});
     for (uint32_t n = 1; n <= AGENTS; n++) {
@@ -208,6 +214,7 @@ static void points_follow_the_sides_of_their_volume(void **unused) {
     const uint32_t first = primary(), second = secondary(), third = other_than(ON(first) | ON(second));
     assert_int_equal(machines_of(1), ON(first) | ON(second));
     assert_int_equal(state_point_count(state()), POINTS);
+    assert_true(disks[first].mirrored == POINTS && disks[second].mirrored == 0);
 
     disks[first].is_away = true;
     APPLY(replica_step, REPLICA(SWAP));
@@ -222,6 +229,18 @@ static void points_follow_the_sides_of_their_volume(void **unused) {
     disks[third].fails = false;
     settle();
     assert_int_equal(machines_of(1), ON(second) | ON(third));
+}
+
+static void points_follow_the_replicas_of_a_removed_volume(void **unused) {
+    (void)unused;
+    trash = POINTS;
+    memset(mark, 1, sizeof mark);
+    disks[1].has[1] = disks[1].has[trash] = true;
+    settle();
+    assert_int_equal(machines_of(1), ON(1));
+    disks[2].has[trash] = true;
+    settle();
+    assert_int_equal(machines_of(1), ON(1) | ON(2));
 }
 
 static void a_purge_lasts_until_every_machine_has_deleted_the_point(void **unused) {
@@ -314,6 +333,7 @@ static void random_faults_never_cost_the_last_copy(void **unused) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(points_follow_the_sides_of_their_volume),
+        TEST(points_follow_the_replicas_of_a_removed_volume),
         TEST(a_purge_lasts_until_every_machine_has_deleted_the_point),
         TEST(a_mirror_repairs_a_damaged_or_evicted_point_without_an_alert),
         TEST(an_only_copy_moves_to_a_machine_that_works),

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "scheduler/state/backups/backup_status.h"
+#include "scheduler/state/points/mirrors.h"
 #include "scheduler/state/points/rollback_data.h"
 #include "scheduler/state/points/trashed_replicas.h"
 #include "scheduler/state/volumes/replicas.h"
@@ -46,15 +47,26 @@ static bool is_connected(const struct review *r, const struct agent *agent) {
     return agent && r->scene->reporter_of(r->scene->ctx, agent).connected;
 }
 
-/* `volume` is the one that is restored on that machine, or NULL. */
+/* Whether a new job would create the item's volume on another machine, which has the restore point too. */
+static bool has_other_source(const struct review *r, const struct volume_job_item *item, const struct agent *absent) {
+    const struct point *point = state_point(r->state, item->point);
+    if (!item->creates || r->job->committed || !point || point_is_backup(point)) return false;
+    return point_agent(r->state, point) != absent || point_is_mirrored(r->state, point);
+}
+
+/* `item` is the one that is restored on that machine, or NULL. */
 static bool agent_require(struct review *r, const struct agent *agent, const char *machine,
-                          const struct volume *volume) {
+                          const struct volume_job_item *item) {
     if (is_connected(r, agent)) return true;
     bool overdue = r->scene->now_ms >= r->timer->connected_ms + VOLUME_JOB_ABSENCE_MS;
     bool fails = overdue && (!r->job->committed || !agent || agent_given_up(agent));
+    const struct volume *volume = item ? state_volume(r->state, item->volume) : NULL;
     r->disconnected = true;
     if (agent && agent->capabilities && !agent_keeps_points(agent))
         hinder(r, fails, "the agent on %.64s does not support restore points: upgrade it", machine);
+    else if (item && fails && has_other_source(r, item, agent))
+        hinder(r, fails, "machine %.64s is not responding: repeat the command, because another machine has the data",
+               machine);
     else if (volume && !volume_replicated(volume) && volume_backup(r->state, volume))
         hinder(r, fails,
                "machine %.64s is not responding: start its agent, or if it is lost, run conclave backup restore "
@@ -156,7 +168,7 @@ static void item_review(struct review *r, uint32_t i) {
     const struct agent *agent = volume_agent(r->state, v);
     const Progress wanted = {.item = i, .step = restore_step_of(r->job), .epoch = volume_job_epoch(v)};
     r->plan->epochs[i] = wanted.epoch;
-    if (agent_require(r, agent, v->machine, v)) {
+    if (agent_require(r, agent, v->machine, item)) {
         const Progress *p = progress_find(r, agent, &wanted);
         progress_review(r, p, v);
         if (p && p->reuses_image && r->job->phase == VOLUME_JOB_SETTING_ASIDE &&

@@ -11,12 +11,14 @@
 #include "scheduler/state/drain.h"
 #include "scheduler/state/points/evicted_points.h"
 #include "scheduler/state/points/protections.h"
+#include "scheduler/state/points/trashed_replicas.h"
 #include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/stock.h"
 #include "scheduler/state/volumes/replicas.h"
 
 #define SCAN_WORK      2000 /* points that one run examines */
 #define STEP_WORK      100  /* a proposal counts as this many */
+#define TRASH_WORK     20   /* and a search among the points of a name as this many */
 #define CANDIDATES_MAX 256  /* machines that one search judges */
 
 struct review {
@@ -25,6 +27,7 @@ struct review {
     const struct point *point;
     const struct agent *home;    /* may be NULL */
     const struct volume *volume; /* point_mirrored_volume */
+    const struct point *trash;   /* without a volume: the replicas of the removed one, or NULL */
     int *work;
 };
 
@@ -45,9 +48,13 @@ static bool is_side(const struct review *r, const uint8_t machine[16]) {
     return r->volume && (uuid_same(r->volume->home, machine) || uuid_same(r->volume->secondary, machine));
 }
 
-static bool is_stored_at(const struct review *r, const uint8_t machine[16]) {
-    const struct mirror *mirror = point_mirror_at(r->state, r->point, machine);
-    return uuid_same(r->point->home, machine) || (mirror && mirror_has_data(r->state, mirror));
+static bool is_stored_at(const struct state *state, const struct point *point, const uint8_t machine[16]) {
+    const struct mirror *mirror = point_mirror_at(state, point, machine);
+    return uuid_same(point->home, machine) || (mirror && mirror_has_data(state, mirror));
+}
+
+static bool belongs_at(const struct review *r, const uint8_t machine[16]) {
+    return r->trash ? is_stored_at(r->state, r->trash, machine) : is_side(r, machine);
 }
 
 /* A machine that is drained together with its volumes may be retired. Scheduled snapshots are taken again elsewhere,
@@ -94,13 +101,13 @@ static bool is_obsolete(const struct review *r, const struct mirror *m) {
     if (!agent || agent_given_up(agent)) return true;
     switch ((enum mirror_phase)m->phase) {
     case MIRROR_FETCHING:
-        return !is_side(r, m->home) || r->point->damaged || point_is_spare(r->state, r->point);
+        return !belongs_at(r, m->home) || r->point->damaged || point_is_spare(r->state, r->point);
     case MIRROR_MOVING:
         return r->point->damaged || point_is_in_use(r->state, r->point) || agent->status != AGENT_ACTIVE ||
                (*m->error && !is_leaving(r));
     case MIRROR_STORED:
-        return r->volume && !is_side(r, m->home) && is_stored_at(r, r->volume->home) &&
-               is_stored_at(r, r->volume->secondary) && machine_of(r, r->home).is_connected;
+        return r->volume && !is_side(r, m->home) && is_stored_at(r->state, r->point, r->volume->home) &&
+               is_stored_at(r->state, r->point, r->volume->secondary) && machine_of(r, r->home).is_connected;
     case MIRROR_REMOVING:
         break;
     }
@@ -125,6 +132,13 @@ static bool side_plan(const struct review *r, const uint8_t machine[16]) {
     return point_mirror_count(r->state, r->point) < POINT_MIRRORS_MAX &&
            machine_of(r, state_agent_by_uuid(r->state, machine)).has_mirrors && may_be_fetched(r) &&
            step_propose(r, MIRROR_STEP(ADD), machine);
+}
+
+/* The points of a removed volume stay as redundant as its replicas in the trash. */
+static bool trash_sides_plan(const struct review *r) {
+    for (const struct mirror *m = NULL; (m = point_mirror_after(r->state, r->trash, m));)
+        if (mirror_has_data(r->state, m) && (side_plan(r, r->trash->home) || side_plan(r, m->home))) return true;
+    return false;
 }
 
 /* ---- moves ---- */
@@ -197,7 +211,16 @@ static bool move_plan(const struct review *r) {
 static bool point_review(const struct review *r) {
     if (point_mirror_after(r->state, r->point, NULL) && (promotion_plan(r) || drop_plan(r))) return true;
     if (r->volume && (side_plan(r, r->volume->home) || side_plan(r, r->volume->secondary))) return true;
-    return is_leaving(r) && move_plan(r);
+    if (is_leaving(r) && move_plan(r)) return true;
+    return r->trash && trash_sides_plan(r);
+}
+
+static const struct point *trash_find(const struct state *state, const struct point *point, int *work) {
+    if (!point->replicated_bytes || point->kind == POINT_KIND(TRASH) || point->cause == POINT_CAUSE(EXPORT))
+        return NULL;
+    *work -= TRASH_WORK;
+    const struct point *trash = trashed_replica_of(state, point->role, point->name, point->mark);
+    return trash && point_is_usable(trash) ? trash : NULL;
 }
 
 bool mirror_policy_run(struct mirror_policy *policy, const struct state *state) {
@@ -210,7 +233,8 @@ bool mirror_policy_run(struct mirror_policy *policy, const struct state *state) 
         const bool may_be_replicated = family && family->replicated;
         const struct volume *volume = may_be_replicated ? point_mirrored_volume(state, point) : NULL;
         if (may_be_replicated) work -= (int)family->count;
-        (void)point_review(&(struct review){policy, state, point, point_agent(state, point), volume, &work});
+        const struct point *trash = volume ? NULL : trash_find(state, point, &work);
+        (void)point_review(&(struct review){policy, state, point, point_agent(state, point), volume, trash, &work});
     }
     return policy->last_point != 0;
 }
