@@ -2,6 +2,7 @@
  * conclave compose down and rm. */
 #include "cli/compose/down.h"
 
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -38,7 +39,7 @@ int compose_remove(struct compose *c, struct deployed_services services) {
 
 /* As in the releases, the volumes stay if the command gives up waiting for the services. */
 static int removal_submit(struct compose *c, struct deployed_services services, uint64_t timeout_s,
-                          const VolumeList *volumes, bool *ret_trashed) {
+                          const VolumeList *volumes, uint64_t *ret_trash_ms) {
     struct volume_removal *removals = NULL;
     struct intent intent;
     intent_init(&intent, &c->client, c->client.stack);
@@ -48,26 +49,26 @@ static int removal_submit(struct compose *c, struct deployed_services services, 
     int rc = services_remove_with(&intent, names_of(c, services), services.count);
     if (rc == 1 && removals) intent_cancel(&intent, NULL);
     if (rc == 0 && removals) rc = intent_await(&intent, DEPLOY_DONE);
-    if (rc == 0 && removals) rc = compose_volumes_report(&intent, removals, ret_trashed);
+    if (rc == 0 && removals) rc = compose_volumes_report(&intent, removals, ret_trash_ms);
     intent_done(&intent);
     return rc;
 }
 
-/* `volumes` and `ret_trashed` may be NULL. */
+/* `volumes` and `ret_trash_ms` may be NULL. */
 static int removal_run(struct compose *c, struct deployed_services services, uint64_t timeout_s,
-                       const VolumeList *volumes, bool *ret_trashed) {
+                       const VolumeList *volumes, uint64_t *ret_trash_ms) {
     struct service_client *client = &c->client;
     const char *undone = client->undone;
     bool has_volumes = volumes && volumes->n_volumes;
     int rc = !c->dry_run && (services.count || has_volumes) ? order_begin(client) : 0;
     if (rc == 0 && client->submits && !c->dry_run && (has_volumes || timeout_s != NO_TIMEOUT))
-        return removal_submit(c, services, timeout_s, volumes, ret_trashed);
+        return removal_submit(c, services, timeout_s, volumes, ret_trash_ms);
     client->undone = "the services were not removed";
     if (rc == 0 && timeout_s != NO_TIMEOUT) rc = compose_stop(c, services, timeout_s);
     client->undone = has_volumes ? "the volumes were not deleted" : undone;
     if (rc == 0) rc = compose_remove(c, services);
     client->undone = undone;
-    return rc ? rc : compose_volumes_delete(c, volumes, ret_trashed);
+    return rc ? rc : compose_volumes_delete(c, volumes, ret_trash_ms);
 }
 
 static int deletion_confirm(struct compose *c, const VolumeList *list) {
@@ -121,7 +122,7 @@ static int nearby_file_read(struct compose *c) {
 }
 
 /* Secrets from files are deleted with their services, so the rollback has to upload them again. */
-static void undo_report(struct compose *c, const char *role) {
+static void undo_report(struct compose *c, const char *role, uint64_t trash_ms) {
     const struct stack_ref stack = {&c->client, c->client.stack, role};
     Conclave__Stacks__Rollback body = CONCLAVE__STACKS__ROLLBACK__INIT;
     const Conclave__Stacks__Changed *plan = NULL;
@@ -134,15 +135,17 @@ static void undo_report(struct compose *c, const char *role) {
     if (!plan) return;
     for (size_t i = 0; i < plan->n_obstacles; i++)
         needs_files |= !strcmp(plan->obstacles[i]->code, "missing_secret");
+    const uint64_t history_ms = history->expires_wall_ms - MIN(history->expires_wall_ms, history->removed_wall_ms);
+    const uint64_t until_ms = history->removed_wall_ms + MIN(history_ms, trash_ms);
     stack_report("to bring back the stack with its data until %.16sZ, run: conclave stack rollback %s%s%s",
-                 wall_text(history->expires_wall_ms, until), stack.name, role_argument(&c->client, role),
+                 wall_text(until_ms, until), stack.name, role_argument(&c->client, role),
                  needs_files ? " --from-files" : "");
 }
 
 static int down(struct compose *c, const struct down *d) {
     struct deployed_services services;
     VolumeList *volumes = NULL;
-    bool trashed = false;
+    uint64_t trash_ms = 0;
     c->client.repository_confirmed = d->yes;
     int rc = compose_choice_check(c, "--rmi", d->images, "local|all");
     if (rc == 0)
@@ -160,8 +163,8 @@ static int down(struct compose *c, const struct down *d) {
         service_say(&c->client, "stack %s has no services to remove", c->client.stack);
     }
     if (d->images) c->client.undone = "the images were not removed";
-    if (rc == 0) rc = removal_run(c, services, d->timeout_s, volumes, &trashed);
-    if (rc == 0 && volumes && trashed) undo_report(c, volumes->volumes[0]->role);
+    if (rc == 0) rc = removal_run(c, services, d->timeout_s, volumes, &trash_ms);
+    if (rc == 0 && volumes && trash_ms) undo_report(c, volumes->volumes[0]->role, trash_ms);
     return rc || !d->images ? rc : images_remove(c, c->has_file && !strcmp(d->images, "all"));
 }
 

@@ -157,11 +157,11 @@ int compose_volumes_select(struct compose *c, struct deployed_services services,
     return roles_check(c, *ret);
 }
 
-int compose_volumes_delete(struct compose *c, const VolumeList *list, bool *ret_trashed) {
+int compose_volumes_delete(struct compose *c, const VolumeList *list, uint64_t *ret_trash_ms) {
     for (size_t i = 0; list && i < list->n_volumes; i++) {
         const VolumeRow *v = list->volumes[i];
         if (c->dry_run) service_say(&c->client, "%s on %s: would be deleted", v->name, v->machine);
-        int rc = c->dry_run ? 0 : volume_remove(&c->client, v, ret_trashed);
+        int rc = c->dry_run ? 0 : volume_remove(&c->client, v, ret_trash_ms);
         if (rc && rc != ERR_NOT_FOUND) return err_wrap(&c->client.err, "cannot delete volume %.80s", v->name);
     }
     return 0;
@@ -177,13 +177,13 @@ void compose_volumes_describe(struct intent *intent, const VolumeList *list, str
     }
 }
 
-int compose_volumes_report(struct intent *intent, const struct volume_removal *removals, bool *ret_trashed) {
+int compose_volumes_report(struct intent *intent, const struct volume_removal *removals, uint64_t *ret_trash_ms) {
     const Conclave__Deployments__Report *report = intent->status->report;
     for (size_t i = 0; i < intent->message.n_delete_volumes; i++) {
         const Conclave__Catalog__VolumeChanged *result = NULL;
         for (size_t k = 0; report && k < report->n_volumes; k++)
             if (report->volumes[k]->number == removals[i].volume->number) result = report->volumes[k]->result;
-        int rc = volume_removal_report(intent->client, &removals[i], result, ret_trashed);
+        int rc = volume_removal_report(intent->client, &removals[i], result, ret_trash_ms);
         if (rc) return rc;
     }
     return 0;

@@ -18,9 +18,9 @@ int compose_volumes_select(struct compose *c, struct deployed_services services,
                            VolumeList **ret);
 /* Adds the volumes to the intent and to *removals, which begins as NULL. `list` may be NULL. */
 void compose_volumes_describe(struct intent *intent, const VolumeList *list, struct volume_removal **removals);
-/* Call it once the leader has deleted them. For `ret_trashed`, see volume_remove. */
-int compose_volumes_report(struct intent *intent, const struct volume_removal *removals, bool *ret_trashed);
+/* Call it once the leader has deleted them. For `ret_trash_ms`, see volume_remove. */
+int compose_volumes_report(struct intent *intent, const struct volume_removal *removals, uint64_t *ret_trash_ms);
 /* Does both below feature level 6, and in a dry run. The services must be stopped or removed. */
-int compose_volumes_delete(struct compose *c, const VolumeList *list, bool *ret_trashed);
+int compose_volumes_delete(struct compose *c, const VolumeList *list, uint64_t *ret_trash_ms);
 
 #endif

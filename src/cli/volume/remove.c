@@ -155,7 +155,7 @@ struct volume_removal volume_removal_prepare(struct service_client *c, const Vol
 }
 
 int volume_removal_report(struct service_client *c, const struct volume_removal *removal, const VolumeChanged *changed,
-                          bool *ret_trashed) {
+                          uint64_t *ret_trash_ms) {
     const VolumeRow *v = removal->volume;
     int rc = removal_follow(c, v, changed);
     if (rc < 0) return rc;
@@ -168,16 +168,16 @@ int volume_removal_report(struct service_client *c, const struct volume_removal 
         stack_report("note: %s is unlikely to remain in the trash, because the disk of %s was full; see conclave "
                      "volume history",
                      v->name, v->machine);
-    else if (trash_report(c, v, changed->trash_ms, removal->earlier, rc == 0) && ret_trashed)
-        *ret_trashed = true;
+    else if (trash_report(c, v, changed->trash_ms, removal->earlier, rc == 0) && ret_trash_ms)
+        *ret_trash_ms = changed->trash_ms;
     return 0;
 }
 
-int volume_remove(struct service_client *c, const VolumeRow *v, bool *ret_trashed) {
+int volume_remove(struct service_client *c, const VolumeRow *v, uint64_t *ret_trash_ms) {
     const struct volume_removal removal = volume_removal_prepare(c, v);
     VolumeChanged *changed = NULL;
     int rc = removal_send(c, v, false, &changed);
-    return rc ? rc : volume_removal_report(c, &removal, changed, ret_trashed);
+    return rc ? rc : volume_removal_report(c, &removal, changed, ret_trash_ms);
 }
 
 /* A name alone must not delete the data when its owner means the old directory of a move. */
