@@ -64,6 +64,10 @@ def free_mb(site):
     return shutil.disk_usage(site.agents[0].dir).free // MB
 
 
+def measured_bytes(site, volume):
+    return next(int(row["bytes"]) for row in site.get("volumes")["volumes"] if row["name"] == volume)
+
+
 @pytest.mark.parametrize("site", ["third"], indirect=True)
 def test_a_volume_of_a_third_of_its_disk_is_backed_up_every_time(site):
     assert len({back_up(site, "third", 33, word) for word in "abc"}) == 3
@@ -278,6 +282,10 @@ def test_a_volume_with_many_files_displaces_only_the_snapshot_of_its_own_role(si
     write(site, "bystander", 10, "theirs")
     write(site, "crowded", 10, "ours")
     theirs, ours = snapshot(site, "bystander"), snapshot(site, "crowded")
+    until(  # Until then, all of its data counts as new growth, which exceeds the disk's reserve.
+        "the other volume is measured",
+        lambda: measured_bytes(site, "bystander") >= 10 * MB,
+    )
     large = site.directory("crowded") / "more"
     large.touch()
     for number in range(MANY_FILES):  # tmpfs lists the newest file first, so the large one is measured last

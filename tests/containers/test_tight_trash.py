@@ -5,6 +5,8 @@ import json
 import re
 import shutil
 import socket
+import time
+from datetime import datetime
 
 import pytest
 from images import tool
@@ -133,11 +135,57 @@ def test_a_reload_that_fits_and_its_snapshot_keep_the_trash(bed):
     assert sorted(row["cause"] for row in points(bed, "fits")) == ["manual", "removal"]
 
 
+def snapshot(bed, stack):
+    return json.loads(bed.must("volume", "snapshot", f"{stack}_rows", "--json"))["volumes"][0]["point"]
+
+
+@pytest.mark.parametrize("bed", ["tiny"], indirect=True)
+def test_a_small_snapshot_stays_if_a_larger_one_has_to_go_anyway(bed):
+    up(bed, "tiny", ONLY_A1)
+    load(bed, "tiny", "small", 0)
+    small = snapshot(bed, "tiny")
+    load(bed, "tiny", "large", 50)
+    snapshot(bed, "tiny")
+    load(bed, "tiny", "more", free_mb(bed) - 10)
+    assert [row["id"] for row in until("an eviction", lambda: alerts(bed, "tiny") and points(bed, "tiny"))] == [small]
+
+
+def measured_mb(bed, stack):
+    return next(int(row["bytes"]) >> 20 for row in bed.get("volumes")["volumes"] if row["name"] == f"{stack}_rows")
+
+
+@pytest.mark.parametrize("bed", ["calm"], indirect=True)
+def test_a_finished_reload_keeps_its_trash_when_another_role_fills_the_disk(bed):
+    up(bed, "calm", ONLY_A1)
+    load(bed, "calm", "first", 30)
+    remove(bed, "calm")
+    up(bed, "calm", ONLY_A1)
+    load(bed, "calm", "second", 40)
+    load(bed, "calm", "temporary", 2)
+    until("the reload is measured", lambda: measured_mb(bed, "calm") == 42)
+    bed.shell("calm-db", "rm /data/part-temporary")
+    until("its end is measured", lambda: measured_mb(bed, "calm") == 40)
+
+    up(bed, "greedy", ONLY_A1, "sleep 900", "--role", "other")
+    try:
+        load(bed, "greedy", "old", 30)
+        snapshot(bed, "greedy")
+        written = free_mb(bed) - 22
+        load(bed, "greedy", "new", written)
+        until("the agent has seen the disk fill", lambda: measured_mb(bed, "greedy") == 30 + written)
+        load(bed, "greedy", "more", 12)
+        until("the role that writes loses its snapshot", lambda: alerts(bed, "greedy") or alerts(bed, "calm"))
+        assert [row["cause"] for row in points(bed, "calm")] == ["removal"]
+    finally:
+        bed.down("greedy", "--role", "other")
+        bed.cli("volume", "rm", "--purge", "greedy_rows", "--role", "other")
+
+
 @pytest.mark.parametrize("bed", ["grows"], indirect=True)
 def test_a_manual_snapshot_moves_before_a_growing_volume_displaces_it(bed):
     up_on_small_disk(bed, "grows", ANYWHERE)
     load(bed, "grows", "old", 40)
-    point = json.loads(bed.must("volume", "snapshot", "grows_rows", "--json"))["volumes"][0]["point"]
+    point = snapshot(bed, "grows")
     load(bed, "grows", "new", 88)
     assert [row["id"] for row in until("the snapshot has moved", lambda: has_moved(bed, "grows"))] == [point]
 
@@ -194,3 +242,16 @@ def test_a_writer_resumes_if_the_agent_dies_while_it_deletes_the_trash(bed):
         until("the writer runs without its agent", (volume / "pong").exists)
     finally:
         restart_agent(agent)
+
+
+@pytest.mark.parametrize("bed", ["brief"], indirect=True)
+def test_a_removal_promises_its_undo_no_longer_than_the_trash_lasts(bed):
+    up(bed, "brief", ONLY_A1)
+    load(bed, "brief", "first", 1)
+    bed.cli("config", "set", "trash_keep_ms", 3600 * 1000)
+    try:
+        said = bed.text("compose", "-p", "brief", "-f", bed.stack_file("brief"), "down", "-v", "--yes")
+    finally:
+        bed.cli("config", "set", "trash_keep_ms", 7 * 24 * 3600 * 1000)
+    promised = datetime.fromisoformat(re.search(r"with its data until (\S+),", said)[1]).timestamp()
+    assert time.time() < promised <= time.time() + 3600

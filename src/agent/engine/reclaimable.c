@@ -299,7 +299,10 @@ bool reclaimable_delete(struct reclaimable *r, const struct shortfall *s) {
     if (covers(sandboxes, s) && sandboxes_delete(r, s, false)) return true;
     /* A user's data is not deleted for a gain that would make no difference. */
     bool helps = points + sandboxes.bytes >= s->bytes || points >= LARGE_BYTES;
-    return points && helps && r->options.points.evict(r->options.points.volumes, s->points);
+    if (!points || !helps) return false;
+    struct point_demand demand = *s->points;
+    demand.bytes = s->bytes;
+    return r->options.points.evict(r->options.points.volumes, &demand);
 }
 
 bool reclaimable_is_busy(const struct reclaimable *r) {

@@ -73,6 +73,7 @@ static void walk_end(struct background *c) {
 static void size_take(struct volume *volume, uint64_t bytes) {
     uint64_t change = bytes > volume->bytes ? bytes - volume->bytes : volume->bytes - bytes;
     const bool is_news = !volume->measured || change > volume->bytes / 100;
+    volume->has_grown = bytes > volume->bytes;
     volume->growth -= volume->growth / GROWTH_DECAY;
     if (is_news && bytes > volume->bytes && volume->writers) volume->growth += change;
     if (is_news && bytes < volume->bytes) volume->growth -= MIN(volume->growth, change);

@@ -2,6 +2,7 @@
 #include "agent/volumes/point_eviction.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -153,24 +154,63 @@ static bool is_movable(const struct stored_point *point, const struct point_fact
     return !facts->awaits_upload && point->metadata->cause != CONCLAVE__POINTS__CAUSE__EXPORT && !point->is_image;
 }
 
+struct victim {
+    struct stored_point *point; /* NULL: there is none */
+    struct point_facts facts;
+    size_t index; /* in the table */
+};
+
 /* Among equal points, the oldest goes first. */
-static struct stored_point *victim_find(const struct volumes *v, const struct point_demand *demand, bool work_disk) {
-    const struct points *p = v->points;
-    struct stored_point *victim = NULL;
-    unsigned victim_order = 0;
-    for (size_t i = 0; i < p->count; i++) {
-        struct stored_point *point = p->table[i];
-        if (point->on_work_disk != work_disk || !is_evictable(v, point, demand)) continue;
-        if (!work_disk && !is_on_full_disk(v, point)) continue;
-        const struct point_facts facts = facts_of(v, point, demand);
-        if (demand->moves && !is_movable(point, &facts)) continue;
-        const unsigned order = point_eviction_order(&facts);
-        if (victim && order > victim_order) continue;
-        if (victim && order == victim_order && point->metadata->wall_ms >= victim->metadata->wall_ms) continue;
-        victim = point;
-        victim_order = order;
+static int victim_compare(const void *left, const void *right) {
+    const struct victim *a = left, *b = right;
+    const unsigned a_order = point_eviction_order(&a->facts), b_order = point_eviction_order(&b->facts);
+    const uint64_t a_ms = a->point->metadata->wall_ms, b_ms = b->point->metadata->wall_ms;
+    if (a_order != b_order) return a_order < b_order ? -1 : 1;
+    if (a_ms != b_ms) return a_ms < b_ms ? -1 : 1;
+    return (a->index > b->index) - (a->index < b->index);
+}
+
+static struct victim victim_at(const struct volumes *v, size_t i, const struct point_demand *demand, bool work_disk) {
+    struct stored_point *point = v->points->table[i];
+    if (point->on_work_disk != work_disk || !is_evictable(v, point, demand)) return (struct victim){0};
+    if (!work_disk && !is_on_full_disk(v, point)) return (struct victim){0};
+    const struct point_facts facts = facts_of(v, point, demand);
+    return (struct victim){!demand->moves || is_movable(point, &facts) ? point : NULL, facts, i};
+}
+
+static struct victim victim_find(const struct volumes *v, const struct point_demand *demand, bool work_disk) {
+    struct victim first = {0};
+    for (size_t i = 0; i < v->points->count; i++) {
+        const struct victim victim = victim_at(v, i, demand, work_disk);
+        if (victim.point && (!first.point || victim_compare(&victim, &first) < 0)) first = victim;
     }
-    return victim;
+    return first;
+}
+
+static bool is_only_copy(const struct victim *victim) {
+    return victim->point && point_rank(&victim->facts) >= RANK_ONLY_COPY;
+}
+
+/* Of the only copies that a shortage would take in their order, the last is needed in any case, and may be enough. The
+ * search ends with the points of the role that has caused the shortage. */
+static struct stored_point *needed_victim_find(const struct volumes *v, const struct point_demand *demand) {
+    const struct victim first = victim_find(v, demand, true);
+    struct victim *all = is_only_copy(&first) ? calloc(v->points->count, sizeof *all) : NULL;
+    struct stored_point *needed = first.point;
+    size_t count = 0;
+    uint64_t bytes = 0;
+    if (!all) return needed;
+    for (size_t i = 0; i < v->points->count; i++) {
+        all[count] = victim_at(v, i, demand, true);
+        count += all[count].point && all[count].facts.is_of_role == first.facts.is_of_role;
+    }
+    qsort(all, count, sizeof *all, victim_compare);
+    for (size_t i = 0; i < count && bytes < demand->bytes; i++) {
+        bytes += all[i].point->metadata->own_bytes;
+        if (bytes >= demand->bytes) needed = all[i].point;
+    }
+    free(all);
+    return needed;
 }
 
 /* A deletion that is already under way may free enough, so it finishes first. */
@@ -194,12 +234,8 @@ static bool victim_evict(struct volumes *v, struct stored_point *point) {
 /* Whether the blame for the shortage decides which role loses an only copy. */
 static bool blame_decides(const struct volumes *v, const struct point_demand *demand) {
     const struct points *p = v->points;
-    const struct stored_point *victim = victim_find(v, demand, true);
-    if (background_is_deleting(v->background)) return false;
-    if (victim) {
-        const struct point_facts facts = facts_of(v, victim, demand);
-        if (point_rank(&facts) < RANK_ONLY_COPY) return false;
-    }
+    const struct victim victim = victim_find(v, demand, true);
+    if (background_is_deleting(v->background) || (victim.point && !is_only_copy(&victim))) return false;
     for (size_t i = 1; i < p->count; i++)
         if (strcmp(p->table[i]->metadata->role, p->table[0]->metadata->role) != 0) return true;
     return false;
@@ -208,7 +244,7 @@ static bool blame_decides(const struct volumes *v, const struct point_demand *de
 static bool evict(struct volumes *v, const struct point_demand *demand) {
     if (demand->emergency || demand->of_writes)
         growing_role_update(v, blame_decides(v, demand) ? REMEASURE_US : GLANCE_US);
-    return victim_evict(v, victim_find(v, demand, true));
+    return victim_evict(v, needed_victim_find(v, demand));
 }
 
 bool point_may_be_evicted(const struct volumes *v, const struct stored_point *point) {
@@ -222,10 +258,8 @@ bool point_evict(struct volumes *v, struct stored_point *point) {
 /* Points of a lower rank go first, and make a move unnecessary for now. */
 static uint64_t next_victim_find(const struct volumes *v) {
     const struct point_demand demand = {.emergency = true, .moves = true};
-    struct stored_point *point = victim_find(v, &demand, true);
-    if (!point) return 0;
-    const struct point_facts facts = facts_of(v, point, &demand);
-    return point_rank(&facts) >= RANK_ONLY_COPY ? point->metadata->id : 0;
+    const struct victim victim = victim_find(v, &demand, true);
+    return is_only_copy(&victim) ? victim.point->metadata->id : 0;
 }
 
 static bool is_busy(struct volumes *v) {
@@ -281,7 +315,7 @@ static void spares_trim(struct volumes *v) {
 void point_eviction_run(struct volumes *v) {
     char notice[DISK_NOTICE_BYTES] = "";
     growing_role_update(v, 0);
-    (void)victim_evict(v, victim_find(v, &(struct point_demand){.emergency = true}, false));
+    (void)victim_evict(v, victim_find(v, &(struct point_demand){.emergency = true}, false).point);
     spares_trim(v);
     v->points->next_victim = point_space_for_mirrors(v) ? 0 : next_victim_find(v);
     notice_write(v, notice);

@@ -14,6 +14,7 @@ struct point_demand {
     bool emergency; /* the disk is full, so no point is protected */
     bool of_writes; /* running tasks are filling the disk; an emergency implies it */
     bool moves;     /* the point is to move to another machine instead */
+    uint64_t bytes; /* that are missing; 0: unknown */
     enum disk_purpose purpose;
     bool (*is_of_role)(const void *ctx, const char *role); /* NULL: the demand belongs to no role */
     const void *ctx;

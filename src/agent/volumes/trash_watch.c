@@ -86,7 +86,8 @@ static void predecessor_evict(struct volume *volume, struct stored_point *point,
  * probably ends there. */
 static bool grows_into(const struct volume *volume, const struct stored_point *point, struct disk_room room) {
     const uint64_t bytes = volume_size_now(volume, GLANCE_US).bytes, final_bytes = point->metadata->own_bytes;
-    const bool is_growing = bytes > volume->bytes + volume->bytes / 100 || volume->growth > room.bytes;
+    const bool still_grows = volume->growth > room.bytes && (volume->has_grown || bytes > volume->bytes);
+    const bool is_growing = bytes > volume->bytes + volume->bytes / 100 || still_grows;
     const bool would_fit = bytes <= final_bytes && final_bytes + room.reserve <= bytes + room.bytes;
     return is_growing && bytes >= room.bytes && !would_fit;
 }

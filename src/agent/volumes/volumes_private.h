@@ -41,6 +41,7 @@ struct volume {
     uint64_t bytes;
     bool is_scheduled;       /* a scheduled snapshot has been ordered since the agent started */
     uint64_t growth;         /* of `bytes` in the last measurements, of which the earlier ones count less */
+    bool has_grown;          /* the last measurement exceeded `bytes` */
     bool capturing, pausing; /* a snapshot is being taken; and its writers are held (writers.h) */
     bool measured;
     bool uncounted;          /* only inside volumes_service_bytes */
