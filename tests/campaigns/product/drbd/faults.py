@@ -130,6 +130,8 @@ def restored_masters(runner: "Runner", rng: Random) -> None:
     """The users deploy again afterward, as docs/reference/RECOVERY-RULES.md#all-masters-were-rolled-back says."""
     trial, term = runner.trial, runner.trial.get("status")["term"]
     trial.note("# The disks of all masters are saved.")
+    for master in runner.hosts.masters:  # A master is rejected if a later snapshot knows that its log was longer.
+        master.freeze("master")
     saved = {master: master.save_disk() for master in runner.hosts.masters}
     # The record of a removed volume would come back, and hide a newer volume of that name until it is removed again.
     runner.for_each(functools.partial(runner.run_lane, without="recreate"))
