@@ -299,6 +299,26 @@ def test_a_volume_with_many_files_displaces_only_the_snapshot_of_its_own_role(si
     site.cli("volume", "rm", "--purge", "bystander", "--role", "news")
 
 
+@pytest.mark.parametrize("site", ["fleeting"], indirect=True)
+def test_a_shortage_that_ends_while_the_agent_looks_for_its_cause_evicts_nothing(site):
+    write(site, "fleeting", 10, "kept")
+    kept, directory, pid = snapshot(site, "fleeting"), site.directory("fleeting"), site.agents[0].pid
+    ballast, calls = site.agents[0].dir / "ballast", site.where / "listings"
+    (directory / "slow").mkdir()
+    # The main thread lists that directory for the blame, and stays in the call until strace ends.
+    trace = "strace", "-qq", "-o", calls, "-P", directory / "slow", "-e", "trace=getdents64", "-p", str(pid)
+    with subprocess.Popen([*trace, "-e", f"inject=getdents64:delay_enter={int(PATIENCE)}s"]) as strace:
+        try:
+            until("strace", lambda: f"TracerPid:\t{strace.pid}\n" in pathlib.Path(f"/proc/{pid}/status").read_text())
+            tool("fallocate", "-l", f"{free_mb(site) - 3}M", ballast)
+            until("the agent looks for the cause", lambda: "getdents64" in calls.read_text())
+        finally:
+            ballast.unlink(missing_ok=True)
+            strace.terminate()
+    snapshot(site, "fleeting")
+    assert kept in site.points("fleeting", "snapshot")
+
+
 @pytest.mark.parametrize("site", ["former"], indirect=True)
 def test_a_snapshot_is_no_spare_after_backups_are_disabled(site):
     """This test ends the cluster's backups."""

@@ -242,8 +242,12 @@ static bool blame_decides(const struct volumes *v, const struct point_demand *de
 }
 
 static bool evict(struct volumes *v, const struct point_demand *demand) {
-    if (demand->emergency || demand->of_writes)
+    if (demand->emergency || demand->of_writes) {
         growing_role_update(v, blame_decides(v, demand) ? REMEASURE_US : GLANCE_US);
+        /* A temporary file may have gone meanwhile. Its volume would also escape the blame. */
+        const struct disk_room room = disk_room_of(v->options.store->work_fd);
+        if (demand->bytes && room.bytes >= room.low) return true;
+    }
     return victim_evict(v, needed_victim_find(v, demand));
 }
 

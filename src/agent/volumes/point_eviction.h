@@ -22,7 +22,7 @@ struct point_demand {
 
 struct point_evictor { /* for the file system of the work directory; all NULL if there are no restore points */
     uint64_t (*bytes)(struct volumes *v, const struct point_demand *demand);
-    /* Starts to delete one point. Returns false if none may be evicted. */
+    /* Starts to delete one point, unless the shortage has just ended. Returns false if none may be evicted. */
     bool (*evict)(struct volumes *v, const struct point_demand *demand);
     bool (*is_busy)(struct volumes *v);
     struct volumes *volumes;
