@@ -181,6 +181,26 @@ def test_a_finished_reload_keeps_its_trash_when_another_role_fills_the_disk(bed)
         bed.cli("volume", "rm", "--purge", "greedy_rows", "--role", "other")
 
 
+@pytest.mark.parametrize("bed", ["sorts"], indirect=True)
+def test_a_temporary_file_without_a_name_displaces_only_the_snapshot_of_its_own_role(bed):
+    up(bed, "small", ONLY_A1, "sleep 900", "--role", "other")
+    try:
+        load(bed, "small", "rows", 20)
+        theirs = snapshot(bed, "small")
+        until("the other volume is measured", lambda: measured_mb(bed, "small") == 20)
+        sort = "exec 3>/data/part; rm /data/part; until [ -s /data/size ]; do sleep 0.1; done; "
+        up(bed, "sorts", ONLY_A1, sort + "dd if=/dev/zero bs=1M count=$(cat /data/size) >&3; sleep 900")
+        load(bed, "sorts", "rows", 15)
+        snapshot(bed, "sorts")
+        bed.shell("sorts-db", "rm /data/part-rows")
+        bed.shell("sorts-db", f"echo {free_mb(bed) - 12} >/data/size")
+        until("a snapshot is evicted", lambda: alerts(bed, "sorts") or alerts(bed, "small"))
+        assert [row["id"] for row in points(bed, "small")] == [theirs]
+    finally:
+        bed.down("small", "--role", "other")
+        bed.cli("volume", "rm", "--purge", "small_rows", "--role", "other")
+
+
 @pytest.mark.parametrize("bed", ["grows"], indirect=True)
 def test_a_manual_snapshot_moves_before_a_growing_volume_displaces_it(bed):
     up_on_small_disk(bed, "grows", ANYWHERE)

@@ -18,5 +18,7 @@ const char *freezer_group(const struct spec *spec);
 /* Requests the state and does not wait for it. Returns 0 or an errno. */
 int freezer_set(const char *group, bool frozen);
 enum freezer_state freezer_get(const char *group);
+/* Calls `visit` for each process in the group and in those below it. */
+void freezer_members_visit(const char *group, void (*visit)(void *ctx, long pid), void *ctx);
 
 #endif

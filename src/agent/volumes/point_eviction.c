@@ -13,6 +13,7 @@
 #include "agent/volumes/point_space.h"
 #include "agent/volumes/points_private.h"
 #include "agent/volumes/snapshot_job.h"
+#include "agent/volumes/unlinked_files.h"
 #include "base/clock.h"
 #include "base/log.h"
 
@@ -73,7 +74,9 @@ static void growing_role_update(const struct volumes *v, uint64_t limit_us) {
         const struct volume *volume = v->table[i];
         uint64_t growth = volume->growth;
         if (limit_us && volume->writers) {
-            const struct volume_size size = volume_size_now(volume, (end_us - MIN(end_us, clock_mono_us())) / left--);
+            const uint64_t share_us = (end_us - MIN(end_us, clock_mono_us())) / left--;
+            const struct volume_size size = volume_size_now(volume, share_us);
+            growth += unlinked_files_bytes(volume, share_us / 2);
             growth +=
                 FRESH_WEIGHT * (size.bytes - MIN(size.bytes, volume->bytes) + (size.is_exact ? 0 : unknown_growth));
         }

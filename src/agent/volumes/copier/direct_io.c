@@ -12,10 +12,9 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "agent/common/freezer.h"
 #include "agent/volumes/copier/tree_walk.h"
 #include "base/text_file.h"
-
-#define GROUP_DEPTH_MAX 16
 
 struct ext4_move_extent {
     uint32_t reserved, donor_fd;
@@ -74,7 +73,8 @@ static bool has_io_ring(long pid) {
     return found;
 }
 
-static void process_drain(const struct drain *d, long pid) {
+static void process_drain(void *ctx, long pid) {
+    const struct drain *d = ctx;
     char path[48];
     (void)snprintf(path, sizeof path, "/proc/%ld/fdinfo", pid);
     DIR *descriptors = !d->frozen || has_io_ring(pid) ? opendir(path) : NULL;
@@ -84,26 +84,10 @@ static void process_drain(const struct drain *d, long pid) {
     (void)closedir(descriptors);
 }
 
-static void group_drain(const struct drain *d, const char *group, unsigned depth) {
-    char path[PATH_MAX], line[24];
-    if (snprintf(path, sizeof path, "%s/cgroup.procs", group) >= (int)sizeof path) return;
-    FILE *members = fopen(path, "re");
-    while (members && fgets(line, sizeof line, members))
-        process_drain(d, strtol(line, NULL, 10));
-    if (members) (void)fclose(members);
-    DIR *children = depth < GROUP_DEPTH_MAX ? opendir(group) : NULL;
-    if (!children) return;
-    for (const struct dirent *e; (e = readdir(children)) != NULL;)
-        if (e->d_type == DT_DIR && e->d_name[0] != '.' &&
-            snprintf(path, sizeof path, "%s/%s", group, e->d_name) < (int)sizeof path)
-            group_drain(d, path, depth + 1);
-    (void)closedir(children);
-}
-
 void direct_io_drain(const char *group, int directory_fd, bool frozen) {
     struct drain d = {.directory_fd = directory_fd, .frozen = frozen};
     struct stat st;
     if (fstat(directory_fd, &st) != 0 || fstatfs(directory_fd, &d.fs) != 0) return;
     d.device = st.st_dev;
-    group_drain(&d, group, 0);
+    freezer_members_visit(group, process_drain, &d);
 }
