@@ -73,6 +73,8 @@ class Stored:
     def __init__(self, cluster: SecuredCluster, release: releases.Release, others: list):
         self._cluster, self._where, self._release, self._others = cluster, cluster.where, release, others
         self._unpack(self._where)
+        # A master deletes these files when it starts, once they are older than --history-keep.
+        self._archive_formats = {file.read_bytes()[:8] for file in self._where.glob("m1/archive/entries-*")}
         self._told = json.loads((self._where / "told.json").read_text())
         self._saved = self._told["readings"]["snapshot save --data-dir m1 saved"]
         # No key is kept, so the cluster gets a new CA.
@@ -191,7 +193,7 @@ class StoredAtLevel2(Stored):
         kinds = {record["kind"] for record in self._told["readings"]["state show --data-dir m1"]}
         equal({"volume", "claim", "maintenance", "block", "lease", "secret", "operation", "batch", "batch_part", "batch_input",
                "batch_note"} - kinds, set(), "kinds that the files lack")
-        check(any(file.read_bytes().startswith(b"CNCLVEN2") for file in self._where.glob("m1/archive/entries-*")), "no file of format 2")
+        check(b"CNCLVEN2" in self._archive_formats, "no file of format 2")
 
     def the_cluster_answers_what_the_release_answered(self) -> None:
         for line, told in self._told["answers"].items():
