@@ -26,7 +26,6 @@ NOT_DURABLE = {
     "shim/path_exec.c": "execv",                            # the whole search is one point, at its caller
     "stall/watch.c": "pwrite fdatasync",                    # the disk probe, which nothing reads
     "store/witness.c": "write",                             # a hint, which is ignored if it is old or damaged
-    "volumes/background.c": "syncfs",                       # commits deletions, which the next agent repeats
     "volumes/copier/direct_io.c": "ftruncate",              # a file without a name
     "volumes/copier/file_data.c": "pwrite ftruncate",       # inside a directory that counts only once it is renamed
     "volumes/copier/mirror_file.c": "renameat ftruncate",   # likewise

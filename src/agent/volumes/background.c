@@ -11,6 +11,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "agent/common/crash_point.h"
 #include "agent/common/disk_room.h"
 #include "agent/common/disk_usage.h"
 #include "agent/common/tree.h"
@@ -153,7 +154,7 @@ static void parent_empty(struct background *c, int dir_fd, const char *parent) {
 static void freed_space_await(const struct background *c, int work_fd) {
     struct statfs disk;
     if (fstatfs(work_fd, &disk) != 0 || disk.f_type == EXT4_SUPER_MAGIC || disk.f_type == TMPFS_MAGIC) return;
-    if (disk.f_type == BTRFS_SUPER_MAGIC) (void)syncfs(work_fd);
+    if (disk.f_type == BTRFS_SUPER_MAGIC) (void)CRASH_POINT("deletion sync", syncfs(work_fd));
     struct disk_room before, now = disk_room_of(work_fd);
     do {
         before = now;
