@@ -5,10 +5,13 @@ import json
 import re
 import shutil
 import socket
+import threading
 import time
 from datetime import datetime
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
+from cluster import request as http_request
 from images import tool
 from marks import needs_root
 from testbed import PATIENCE, Testbed, isolate, until
@@ -227,6 +230,36 @@ def test_a_drain_takes_the_trash_along(bed):
         assert [row["machine"] for row in points(bed, "retired")] == ["a2"]
     finally:
         bed.cli("agent", "undrain", "a1")
+
+
+def test_a_drain_does_not_release_a_machine_whose_restore_points_are_unknown(cluster):
+    class Proxy(BaseHTTPRequestHandler):
+        def forward(self):
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            status, headers, answer = 500, {}, b"failed"
+            if self.path == "/redirect":
+                status, headers = 307, {"Location": f"//127.0.0.1:{proxy.server_port}"}
+            elif "restore-points" not in self.path:
+                master = cluster.masters[0].host
+                status, headers, answer = http_request(master, self.command, self.path, body, dict(self.headers))
+            self.send_response(status)
+            for name, value in headers.items():
+                if name.lower() not in ("content-length", "transfer-encoding", "connection"):
+                    self.send_header(name, value)
+            self.send_header("Content-Length", str(len(answer)))
+            self.end_headers()
+            self.wfile.write(answer)
+
+        do_GET = do_POST = forward
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Proxy) as proxy:
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        try:
+            said = cluster.text("agent", "drain", "a2", "--wait", "--master", f"127.0.0.1:{proxy.server_port}")
+        finally:
+            proxy.shutdown()
+            cluster.cli("agent", "undrain", "a2")
+    assert "could not be listed" in said and "can be taken away" not in said
 
 
 def restart_agent(agent, *prefix):

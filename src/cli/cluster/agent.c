@@ -100,8 +100,9 @@ void last_agent_warn(const struct options *o, const char *way_back) {
 
 static const char *drained_verdict(const struct options *o, const char *agent_id, bool has_volumes) {
     if (has_volumes) return "but it still has volumes";
-    if (points_left_on(o, agent_id, false).count) return "but it still has the only copy of a restore point";
-    return "it can be taken away";
+    const struct points_left points = points_left_on(o, agent_id, false);
+    if (points.is_unknown) return "but its restore points could not be listed; see conclave volume history";
+    return points.count ? "but it still has the only copy of a restore point" : "it can be taken away";
 }
 
 static void drain_tell(const struct options *o, const Conclave__Admin__Agent *a, bool has_volumes) {

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "base/err_cause.h"
 #include "cli/service/notes/volume_notes.h"
 
 #include <stdio.h>
@@ -137,6 +138,7 @@ struct points_left points_left_on(const struct options *o, const char *agent_id,
     PointList *list = NULL;
     arena_init(&c.arena, CLIENT_ANSWER_MAX);
     int rc = points_get(&c, &(struct volume_query){.machine = agent_id}, &c.arena, &list);
+    left.is_unknown = rc != 0 && rc != ERR_NOT_FOUND && c.err.cause != ERR_CAUSE_LEVEL_TOO_LOW;
     for (size_t i = 0; rc == 0 && i < list->n_points; i++) {
         const PointRow *p = list->points[i];
         if (!p->agent_id || strcmp(p->agent_id, agent_id) != 0 || strcmp(p->state, "available") != 0) continue;

@@ -25,6 +25,7 @@ struct volumes_left volumes_left_on(const struct options *o, const char *agent_i
 struct points_left { /* the restore points that would be lost with a drained agent */
     unsigned count;
     bool moving;
+    bool is_unknown; /* they could not be listed */
 };
 /* With `report` it warns about them. */
 struct points_left points_left_on(const struct options *o, const char *agent_id, bool report);
