@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Deploys the example's image as docs/reference/PROXY.md says, with the real keepalived and a mock of OpenStack."""
+"""Deploys the example's image as FLOATING-ADDRESS.md says, with the real keepalived and a mock of OpenStack."""
 
 import subprocess
 
@@ -27,7 +27,7 @@ def site():
 
 @pytest.fixture(scope="module")
 def user(site):
-    made = typist("reference/PROXY.md", "home", site.hosts.cluster)
+    made = typist("reference/FLOATING-ADDRESS.md", "home", site.hosts.cluster)
     made.write("examples/floating-ip/compose.yaml", site.file.read_text())
     made.write("examples/floating-ip/openstack.yaml", (EXAMPLE / "openstack.yaml").read_text())
     made.stands_for = {f"10.0.0.{number}": agent.host for number, agent in enumerate(site.hosts.agents, 1)}

@@ -32,7 +32,8 @@ def test_every_link_of_the_packaged_manual_leads_to_a_file(unpacked: pathlib.Pat
 
 
 def test_the_examples_of_the_guides_are_packaged_without_local_secrets(unpacked: pathlib.Path) -> None:
-    guides = "".join(page.read_text() for page in [*(TOP / "docs").glob("*.md"), TOP / "docs/reference/PROXY.md"])
+    references = TOP / "docs/reference/PROXY.md", TOP / "docs/reference/FLOATING-ADDRESS.md"
+    guides = "".join(page.read_text() for page in [*(TOP / "docs").glob("*.md"), *references])
     named = set(re.findall(r"(?<!\.\./)examples/[\w./-]*\w", guides))
     assert {"examples/proxy/compose.yaml", "examples/floating-ip/openstack.yaml"} <= named
     shared = unpacked / "share/conclave"

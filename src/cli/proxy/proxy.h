@@ -88,6 +88,7 @@ int traefik_certificates_retry(struct example *e);
 
 struct address_settings {
     const char *address, *peers, *interface, *cloud, *hook;
+    bool every_host; /* the proxy is, or is becoming, a global service with `mode: host` ports */
 };
 
 int address_settings_check(const struct address_settings *settings, struct err *err);
