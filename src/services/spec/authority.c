@@ -11,6 +11,10 @@ bool spec_is_cluster_proxy(const Conclave__Services__Spec *spec) {
     return spec->all_networks && spec->stack && !strcmp(spec->stack, PROXY_STACK);
 }
 
+bool spec_is_floating_ip(const Conclave__Services__Spec *spec) {
+    return spec->stack && !strcmp(spec->stack, FLOATING_IP_STACK) && spec_is_privileged(spec);
+}
+
 const char *spec_account(const Conclave__Services__Spec *spec) {
     return spec->user && *spec->user && !spec_user_of_image(spec) ? spec->user : "root";
 }

@@ -11,11 +11,14 @@
 #include "conclave/services.pb-c.h"
 #include "wire/rights.h"
 
-#define PROXY_STACK  "proxy"
-#define PROXY_VOLUME "proxy_certificates"
+#define FLOATING_IP_STACK "floating-ip"
+#define PROXY_STACK       "proxy"
+#define PROXY_VOLUME      "proxy_certificates"
 
 /* Whether this is the cluster's proxy. Only an administrator can deploy it. */
 bool spec_is_cluster_proxy(const Conclave__Services__Spec *spec);
+/* Whether this is a service of the floating IP stack, and not one that a tenant has given its name. */
+bool spec_is_floating_ip(const Conclave__Services__Spec *spec);
 /* Returns the account that the author of an unconfined service must be allowed to run as. An image may choose root. */
 const char *spec_account(const Conclave__Services__Spec *spec);
 /* Whether only a user who controls the hosts can have deployed this. That remains true after the user is removed. */

@@ -11,8 +11,6 @@
 #include "services/spec/authority.h"
 #include "services/spec/spec_secrets.h"
 
-#define FLOATING_IP_STACK "floating-ip"
-
 typedef Conclave__Services__Spec Spec;
 
 static int refuse(const char *kind, const char *name, const char *user, struct err *err) {
@@ -76,14 +74,10 @@ static int writers_check(const struct state *state, const char *role, struct err
     return 0;
 }
 
-static bool is_floating_ip(const Spec *spec) {
-    return spec->stack && !strcmp(spec->stack, FLOATING_IP_STACK) && spec_is_privileged(spec);
-}
-
 int proxy_inputs_check(const struct call *call, const Conclave__Log__ServicePut *put, struct err *err) {
     const struct state *state = call->lead->state;
     const bool is_proxy = spec_is_cluster_proxy(put->spec);
-    if ((!is_proxy && !is_floating_ip(put->spec)) || call->args->adopt) return 0;
+    if ((!is_proxy && !spec_is_floating_ip(put->spec)) || call->args->adopt) return 0;
     const struct service *known = state_service_by_name(state, put->name);
     const Spec *before = known && !known->removed ? state_version(state, known->version)->parsed : NULL;
     const char *role = volume_role_of(state, put);

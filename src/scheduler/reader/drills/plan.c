@@ -2,26 +2,25 @@
 #include "scheduler/reader/drills/plan.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/ipv4.h"
 #include "scheduler/frameworks/events.h"
 #include "scheduler/reader/proxy/routing.h"
+#include "scheduler/reader/survival/entrances.h"
 #include "scheduler/reader/survival/successor.h"
 #include "scheduler/reader/survival/survival.h"
 #include "scheduler/state/drills.h"
 #include "scheduler/state/networks.h"
 #include "services/proxy/urls.h"
-#include "services/spec/authority.h"
 #include "wire/overlay/netview.h"
 
 #define ENTRY_HOSTS_MAX 3
 #define WHY_BYTES       16384
 
-struct entrance { /* where the proxy accepts HTTP or HTTPS */
-    const struct service *proxy;
-    uint16_t port;
+struct entry_hosts { /* the addresses of machines outside the target that accept connections to a port */
+    uint32_t items[ENTRY_HOSTS_MAX];
+    size_t count;
 };
 
 struct plan_builder {
@@ -30,10 +29,9 @@ struct plan_builder {
     struct arena *arena;
     Conclave__Drill__Survey *survey;
     DrillReport *plan;
-    uint32_t hosts[ENTRY_HOSTS_MAX]; /* outside the target, and with public ports */
-    size_t host_count, probe_count;
-    const struct service **proxies; /* that are serving */
-    size_t proxy_count;
+    struct entry_hosts publishers; /* of the ports that every machine forwards */
+    size_t probe_count;
+    struct entrances entrances;
 };
 
 bool drill_loses_tasks(const struct state *state, uint64_t duration_ms) {
@@ -62,51 +60,86 @@ static DrillCheck *check_use(struct plan_builder *p, const char *kind, const cha
     return check;
 }
 
-/* The longest outages come first, so a full plan still shows whether the drill needs --force. */
-static void on_outage(void *ctx, const char *machine, const struct outage *o, const struct quorum *quorum) {
-    struct plan_builder *p = ctx;
-    DrillCheck *check =
-        o->service ? check_use(p, o->service->job ? "job" : "service", o->service->name, o->service) : NULL;
+static char *outage_text(const struct plan_builder *p, const struct outage *o, const struct quorum *quorum) {
     struct buf why;
-    (void)machine;
-    if (o->service && (!check || o->ms <= check->predicted_ms)) return;
     buf_init(&why, WHY_BYTES);
     outage_append(&why, p->view->state, o, quorum);
     char *text = drill_text(p->arena, "%.*s", (int)why.len, (const char *)why.data);
     buf_done(&why);
-    if (check) {
-        check->predicted_ms = o->ms;
-        check->why = text;
+    return text;
+}
+
+static void check_predict(const struct plan_builder *p, DrillCheck *check, const struct outage *o,
+                          const struct quorum *quorum) {
+    if (!check || o->ms <= check->predicted_ms) return;
+    check->predicted_ms = o->ms;
+    check->why = outage_text(p, o, quorum);
+}
+
+/* The longest outages come first, so a full plan still shows whether the drill needs --force. */
+static void on_outage(void *ctx, const char *machine, const struct outage *o, const struct quorum *quorum) {
+    struct plan_builder *p = ctx;
+    (void)machine;
+    if (!o->service) {
+        p->plan->refusal = drill_text(p->arena, "%s. %s",
+                                      quorum->breaks ? "the quorum would be lost" : "agents would lose the masters",
+                                      outage_text(p, o, quorum));
+    } else if (outage_is_of_site(o)) {
+        struct proxy_urls urls = {0};
+        site_urls_add(routing_site(p->view->routing, o->service), &urls);
+        for (size_t i = 0; i < urls.count; i++)
+            check_predict(p, check_use(p, "site", urls.items[i], o->service), o, quorum);
     } else {
-        p->plan->refusal = drill_text(
-            p->arena, "%s. %s", quorum->breaks ? "the quorum would be lost" : "agents would lose the masters", text);
+        check_predict(p, check_use(p, o->service->job ? "job" : "service", o->service->name, o->service), o, quorum);
     }
 }
 
-static void probe_add(struct plan_builder *p, DrillCheck *check, char *url, uint16_t port) {
-    if (!p->host_count || check->probe_url || p->probe_count == DRILL_PROBES_MAX) return;
-    p->probe_count++;
-    check->probe_url = url;
-    for (size_t i = 0; i < p->host_count; i++)
-        FIELD_APPEND(p->arena, check, probe_addresses,
-                     drill_text(p->arena, IPV4_FORMAT ":%u", IPV4_PARTS(p->hosts[i]), port));
+static bool is_target(const struct plan_builder *p, const struct agent *agent) {
+    if (p->q->by_agent) return match_agent(agent, p->q->agent) >= MATCH_HOST;
+    return *p->q->zone && !strcmp(agent->zone, p->q->zone);
 }
 
-static bool answers_everywhere(const Conclave__Services__Spec *spec, struct public_port port) {
-    return !port.udp && !port.address && (!port.local || spec->global);
+static void entry_host_add(struct entry_hosts *hosts, const struct address_block *block) {
+    if (block && block->host && hosts->count < ENTRY_HOSTS_MAX) hosts->items[hosts->count++] = block->host;
+}
+
+/* A port with `mode: host` is open only on the machines of the service's copies. */
+static struct entry_hosts entry_hosts_of(const struct plan_builder *p, const struct service *service,
+                                         struct public_port port) {
+    const struct state *state = p->view->state;
+    struct entry_hosts hosts = {0};
+    if (!port.local) return p->publishers;
+    /* The replacement of any other copy starts on a machine that is not known yet. */
+    if (!state_version(state, service->version)->parsed->global) return hosts;
+    for (const struct slot *slot = NULL; hosts.count < ENTRY_HOSTS_MAX && (slot = service_slot_after(service, slot));) {
+        const struct task *copy = slot_endpoint(state, slot);
+        const struct agent *agent = copy ? state_agent(state, copy->agent) : NULL;
+        if (agent && !is_target(p, agent)) entry_host_add(&hosts, agent_block_after(state, agent, NULL));
+    }
+    return hosts;
+}
+
+static void probe_add(struct plan_builder *p, DrillCheck *check, char *url, struct entry_hosts hosts, uint16_t port) {
+    if (!hosts.count || check->probe_url || p->probe_count == DRILL_PROBES_MAX) return;
+    p->probe_count++;
+    check->probe_url = url;
+    for (size_t i = 0; i < hosts.count; i++)
+        FIELD_APPEND(p->arena, check, probe_addresses,
+                     drill_text(p->arena, IPV4_FORMAT ":%u", IPV4_PARTS(hosts.items[i]), port));
 }
 
 /* A request is sent only to the usual HTTP ports, because another server might store it as data. SSH and MySQL block
  * clients that disconnect repeatedly, so they get no probes at all. */
-static void port_probe_add(struct plan_builder *p, DrillCheck *check, const Conclave__Services__Spec *spec) {
+static void port_probe_add(struct plan_builder *p, DrillCheck *check, const struct service *service) {
+    const Conclave__Services__Spec *spec = state_version(p->view->state, service->version)->parsed;
     for (size_t i = 0; i < spec_public_port_count(spec) && !check->probe_url; i++) {
         const struct public_port port = spec_public_port(spec, i);
         bool http = port.inside == 80 || port.inside == 3000 || port.inside == 5000 || port.inside / 100 == 80;
-        if (!answers_everywhere(spec, port) || port.inside == 22 || port.inside == 3306) continue;
-        probe_add(
-            p, check,
-            drill_text(p->arena, "%s://" IPV4_FORMAT ":%u/", http ? "http" : "tcp", IPV4_PARTS(p->hosts[0]), port.port),
-            port.port);
+        if (port.udp || port.address || port.inside == 22 || port.inside == 3306) continue;
+        const struct entry_hosts hosts = entry_hosts_of(p, service, port);
+        char *url = drill_text(p->arena, "%s://" IPV4_FORMAT ":%u/", http ? "http" : "tcp", IPV4_PARTS(hosts.items[0]),
+                               port.port);
+        probe_add(p, check, url, hosts, port.port);
     }
 }
 
@@ -116,56 +149,19 @@ static void prediction_inherit(DrillCheck *check, const DrillCheck *from) {
     check->why = from->why;
 }
 
-static bool is_serving(const struct state *state, const struct service *service) {
-    for (const struct slot *slot = NULL;
-         !service->job && !service->stopped && (slot = service_slot_after(service, slot));)
-        if (slot_endpoint(state, slot)) return true;
-    return false;
-}
-
-static void proxies_collect(struct plan_builder *p) {
-    const struct state *state = p->view->state;
-    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
-        if (!spec_runs_proxy(state_version(state, s->version)->parsed) || !is_serving(state, s)) continue;
-        p->proxies = array_grow(p->proxies, p->proxy_count, sizeof(const struct service *));
-        p->proxies[p->proxy_count++] = s;
-    }
-}
-
-/* A proxy that is published at the standard port takes precedence over one that only listens on it. */
-static struct entrance entrance_find(const struct plan_builder *p, const char *role, uint16_t standard) {
-    const struct state *state = p->view->state;
-    struct entrance found = {0};
-    for (size_t k = 0; k < p->proxy_count; k++) {
-        const struct service *s = p->proxies[k];
-        const Conclave__Services__Spec *spec = state_version(state, s->version)->parsed;
-        if (!proxy_serves_role(spec, service_role(state, s), role)) continue;
-        if (!found.proxy) found.proxy = s;
-        for (size_t i = 0; i < spec_public_port_count(spec); i++) {
-            const struct public_port port = spec_public_port(spec, i);
-            if (answers_everywhere(spec, port) && (port.port == standard || (port.inside == standard && !found.port)))
-                found = (struct entrance){s, port.port};
-        }
-    }
-    return found;
-}
-
 static void sites_add(struct plan_builder *p, const struct service *service) {
-    const struct site *site = routing_site(p->view->routing, service);
-    const char *role = service_role(p->view->state, service);
-    const struct entrance entrances[] = {entrance_find(p, role, 80), entrance_find(p, role, 443)};
     struct proxy_urls urls = {0};
-    site_urls_add(site, &urls);
+    site_urls_add(routing_site(p->view->routing, service), &urls);
     for (size_t i = 0; i < urls.count; i++) {
-        const struct entrance *e = &entrances[!strncmp(urls.items[i], "https", strlen("https"))];
+        const bool is_https = !strncmp(urls.items[i], "https", strlen("https"));
+        const struct entrance e = entrance_of(&p->entrances, service, is_https ? ENTRANCE_HTTPS : ENTRANCE_HTTP);
         DrillCheck *check = check_use(p, "site", urls.items[i], service);
         p->plan->checks_left_out += !check;
         if (!check) continue;
         prediction_inherit(check, check_find(p->plan, service->name));
-        if (!e->proxy) continue;
-        check->proxy = e->proxy->name;
-        prediction_inherit(check, check_find(p->plan, e->proxy->name));
-        if (e->port) probe_add(p, check, check->name, e->port);
+        if (!e.is_serving) continue;
+        check->proxy = e.proxy->name;
+        if (e.port.port) probe_add(p, check, check->name, entry_hosts_of(p, e.proxy, e.port), e.port.port);
     }
 }
 
@@ -174,21 +170,16 @@ static void services_add(struct plan_builder *p, bool public) {
     const struct state *state = p->view->state;
     for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
         const struct version *version = state_version(state, s->version);
-        if (ingress_is_public(&version->ingress) != public || s->cycles || !is_serving(state, s)) continue;
+        if (ingress_is_public(&version->ingress) != public || s->cycles || !service_is_serving(state, s)) continue;
         DrillCheck *check = check_use(p, "service", s->name, s);
         p->plan->checks_left_out += !check;
         if (!check) continue;
         if (spec_is_proxied(version->parsed)) sites_add(p, s);
-        port_probe_add(p, check, version->parsed);
+        port_probe_add(p, check, s);
     }
 }
 
 /* ---- the target ---- */
-
-static bool is_target(const struct plan_builder *p, const struct agent *agent) {
-    if (p->q->by_agent) return match_agent(agent, p->q->agent) >= MATCH_HOST;
-    return *p->q->zone && !strcmp(agent->zone, p->q->zone);
-}
 
 static bool host_is_cut(const struct plan_builder *p, const char *endpoint) {
     char host[256];
@@ -205,8 +196,7 @@ static void agents_collect(struct plan_builder *p) {
         const struct address_block *block = agent_block_after(state, a, NULL);
         if (a->status != AGENT_ACTIVE) continue;
         if (!is_target(p, a)) {
-            if (block && block->publishes && block->host && p->host_count < ENTRY_HOSTS_MAX)
-                p->hosts[p->host_count++] = block->host;
+            if (block && block->publishes) entry_host_add(&p->publishers, block);
         } else if (p->survey->n_agents < DRILL_AGENTS_MAX) {
             p->survey->agents[p->survey->n_agents++] = a->number;
             FIELD_APPEND(p->arena, p->plan, machines, a->hostname);
@@ -250,10 +240,10 @@ bool drill_plan_make(const struct question *q, const struct view *view, struct a
         if (target.masters >> i & 1) plan->masters[plan->n_masters++] = view->soft->members[i].id;
     agents_collect(&p);
     if (!plan->refusal && q->drill_kind != DRILL_LEADER) plan->refusal = cut_mismatch(&p, &target);
-    proxies_collect(&p);
+    entrances_init(&p.entrances, view->state);
     services_add(&p, true);
     services_add(&p, false);
-    free(p.proxies);
+    entrances_done(&p.entrances);
     plan->has_checks_left_out = plan->checks_left_out > 0;
     return true;
 }

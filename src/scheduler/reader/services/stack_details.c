@@ -32,11 +32,13 @@ static void on_outage(void *ctx, const char *machine, const struct outage *outag
 
 bool service_outages_init(struct service_outages *outages, const struct view *view) {
     slab_init(&outages->by_service, sizeof(struct service_outage));
-    return survival_visit(view, on_outage, outages);
+    entrances_init(&outages->entrances, view->state);
+    return survival_visit(view, SURVIVAL_WITH_SITES, on_outage, outages);
 }
 
 void service_outages_done(struct service_outages *outages) {
     slab_done(&outages->by_service);
+    entrances_done(&outages->entrances);
 }
 
 static unsigned backup_state_of(const struct volume_backup_status *status) {
@@ -77,7 +79,7 @@ static void data_add(struct stack_details *details, const struct state *state, c
     }
 }
 
-void stack_details_add(struct stack_details *details, const struct view *view, const struct service_outages *outages,
+void stack_details_add(struct stack_details *details, const struct view *view, struct service_outages *outages,
                        const struct diagnosis *member) {
     const struct service *service = member->service;
     const struct service_outage *outage = slab_get(&outages->by_service, service->number);
@@ -86,12 +88,15 @@ void stack_details_add(struct stack_details *details, const struct view *view, c
         details->has_ready_service = true;
     else if (member->count && !service->job && !service->stopped && strcmp(member->status, "finished") != 0)
         details->has_down_service = true;
-    if (spec_is_proxied(state_version(view->state, service->version)->parsed))
+    if (spec_is_proxied(state_version(view->state, service->version)->parsed)) {
+        const struct entrance entrance = entrance_of(&outages->entrances, service, ENTRANCE_HTTPS);
+        if (entrance.proxy && !entrance.is_serving) details->has_down_service = true;
         site_urls_add(routing_site(view->routing, service), &details->urls);
+    }
     data_add(details, view->state, service);
 }
 
-/* The analysis predicts no outage for a service that is already down, so that proves nothing about its stack. */
+/* The analysis predicts no outage for a service or proxy that is already down, so that proves nothing. */
 static void survival_member_write(struct json_writer *w, const struct stack_details *details) {
     const struct service_outage *worst = details->worst;
     bool survives = !worst || worst->ms != OUTAGE_ENDLESS;

@@ -6,10 +6,12 @@
 
 #include "base/slab.h"
 #include "scheduler/reader/services/diagnosis.h"
+#include "scheduler/reader/survival/entrances.h"
 #include "services/proxy/urls.h"
 
 struct service_outages { /* the longest outage of each service; private */
     struct slab_table by_service;
+    struct entrances entrances;
 };
 
 /* Analyzes the whole cluster. Returns false if memory ran out. Call service_outages_done in either case. */
@@ -26,7 +28,7 @@ struct stack_details { /* starts as all zeros; private */
 };
 
 /* Adds one service of the stack. */
-void stack_details_add(struct stack_details *details, const struct view *view, const struct service_outages *outages,
+void stack_details_add(struct stack_details *details, const struct view *view, struct service_outages *outages,
                        const struct diagnosis *member);
 void stack_details_write(struct json_writer *w, const struct stack_details *details);
 

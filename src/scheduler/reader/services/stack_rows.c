@@ -99,7 +99,7 @@ static void summary_write(struct json_writer *w, const struct member *first, con
     buf_done(&reason);
 }
 
-static void details_write(struct json_writer *w, const struct view *view, const struct service_outages *outages,
+static void details_write(struct json_writer *w, const struct view *view, struct service_outages *outages,
                           const struct member *first, const struct member *end) {
     struct stack_details details = {0};
     for (const struct member *m = first; m < end; m++)

@@ -193,6 +193,22 @@ static void temporary_volumes_say(struct saying *s) {
     REMEDY(" The new volumes start empty, so save the data first with conclave cp.");
 }
 
+static void site_say(struct saying *s, const struct outage *o) {
+    if (o->cause == CAUSE_PROXY) {
+        WHY("The service's sites would be unreachable until %s recovers.", o->other ? o->other->name : "the proxy");
+        if (o->ms == OUTAGE_ENDLESS) REMEDY("Run the proxy on several machines, or give it x-failover.");
+    } else if (o->cause == CAUSE_ADDRESS_MOVE) {
+        WHY("If this machine holds the floating IP address, the service's sites would be unreachable until it moves.");
+    } else if (o->cause == CAUSE_ADDRESS_STRANDED) {
+        WHY("The service's sites would be unreachable because no other machine could hold the floating IP address.");
+        REMEDY("Run conclave proxy up --peers all, and let the proxy and floating-ip stacks run on more machines.");
+    } else {
+        WHY("The service's sites would be unreachable because fewer than half of the peers of the floating IP address "
+            "would remain to elect its holder.");
+        REMEDY("Repair the failed peers, or choose others with conclave proxy up --peers.");
+    }
+}
+
 static void outage_say(struct saying *s, const struct quorum *quorum) {
     const struct outage *o = s->o;
     switch (o->cause) {
@@ -234,6 +250,12 @@ static void outage_say(struct saying *s, const struct quorum *quorum) {
         break;
     case CAUSE_DEPENDS:
         WHY("The service depends on %s and may fail until that service recovers.", o->other->name);
+        break;
+    case CAUSE_PROXY:
+    case CAUSE_ADDRESS_MOVE:
+    case CAUSE_ADDRESS_STRANDED:
+    case CAUSE_ADDRESS_MINORITY:
+        site_say(s, o);
         break;
     case CAUSE_MAJORITY:
         majority_say(s, quorum);

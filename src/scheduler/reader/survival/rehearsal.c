@@ -9,6 +9,7 @@
 #include "scheduler/state/services/cold_start.h"
 #include "scheduler/state/services/locks.h"
 #include "scheduler/state/volumes/replicas.h"
+#include "services/spec/proxy_labels.h"
 #include "services/spec/spec_failover.h"
 
 #define LIST_BYTES   (1u << 30)
@@ -30,6 +31,7 @@ struct note {
     bool has_copy, ordered;
     struct outage first; /* with has_copy: of the copy that gets its successor first */
     uint64_t listed_ms;  /* of its longest outage in the list */
+    uint64_t down_ms;    /* of its longest outage that is more than a pause of writes, even if it is not listed */
 };
 
 struct edge {
@@ -97,8 +99,8 @@ static void edges_sort(struct buf *edges) {
     if (edges->len) qsort(edges->data, edges->len / sizeof(struct edge), sizeof(struct edge), edge_order);
 }
 
-/* Returns the least number above `to` that an edge leads to, or 0. */
-static uint64_t edge_after(const struct buf *edges, uint64_t from, uint64_t to) {
+/* Returns the index of the first edge that is sorted after this one. */
+static size_t edge_index_after(const struct buf *edges, uint64_t from, uint64_t to) {
     const struct edge *all = (const struct edge *)(const void *)edges->data, key = {from, to};
     size_t count = edges->len / sizeof *all, low = 0;
     for (size_t high = count; low < high;) {
@@ -108,7 +110,14 @@ static uint64_t edge_after(const struct buf *edges, uint64_t from, uint64_t to) 
         else
             high = middle;
     }
-    return low < count && all[low].from == from ? all[low].to : 0;
+    return low;
+}
+
+/* Returns the least number above `to` that an edge leads to, or 0. */
+static uint64_t edge_after(const struct buf *edges, uint64_t from, uint64_t to) {
+    const struct edge *all = (const struct edge *)(const void *)edges->data;
+    const size_t i = edge_index_after(edges, from, to);
+    return i < edges->len / sizeof *all && all[i].from == from ? all[i].to : 0;
 }
 
 /* ---- what holds for all losses ---- */
@@ -189,6 +198,7 @@ void rehearsal_init(struct rehearsal *r, const struct view *view, const char *zo
     buf_init(&r->dependents, LIST_BYTES);
     buf_init(&r->secondaries, LIST_BYTES);
     buf_init(&r->jobs, LIST_BYTES);
+    buf_init(&r->sites, LIST_BYTES);
     buf_init(&r->copies, LIST_BYTES);
     slab_init(&r->notes, sizeof(struct note));
     rooms_init(&r->rooms, view, zone);
@@ -206,7 +216,28 @@ void rehearsal_init(struct rehearsal *r, const struct view *view, const char *zo
     r->outages.failed = r->dependents.failed || r->secondaries.failed || r->jobs.failed;
 }
 
+void rehearsal_count_sites(struct rehearsal *r) {
+    const struct state *state = r->view->state;
+    struct entrances entrances;
+    entrances_init(&entrances, state);
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
+        const struct note *note = slab_get(&r->notes, s->number);
+        if (!note->sole || !is_seen(r, s) || !spec_is_proxied(state_version(state, s->version)->parsed)) continue;
+        for (unsigned scheme = 0; scheme < ENTRANCE_COUNT; scheme++) {
+            const struct service *proxy = entrance_of(&entrances, s, scheme).proxy;
+            if (proxy) edge_add(&r->sites, proxy->number, s->number);
+        }
+    }
+    edges_sort(&r->sites);
+    floating_address_init(&r->address, r->view, &r->rooms, &entrances);
+    entrances_done(&entrances);
+    r->counts_sites = true;
+    r->outages.failed |= r->sites.failed;
+}
+
 void rehearsal_done(struct rehearsal *r) {
+    if (r->counts_sites) floating_address_done(&r->address);
+    buf_done(&r->sites);
     buf_done(&r->outages);
     buf_done(&r->dependents);
     buf_done(&r->secondaries);
@@ -227,6 +258,8 @@ static struct note *note_of(struct rehearsal *r, const struct service *service) 
 /* A service is listed again only for a longer outage. */
 static void outage_add(struct rehearsal *r, struct outage outage) {
     struct note *note = note_of(r, outage.service);
+    if (outage.cause != CAUSE_SECONDARY && outage.ms > note->down_ms && !outage_is_of_site(&outage))
+        note->down_ms = outage.ms;
     if (outage.ms <= note->listed_ms || !is_seen(r, outage.service)) return;
     note->listed_ms = outage.ms;
     (void)buf_append(&r->outages, &outage, sizeof outage);
@@ -437,6 +470,7 @@ static int outage_order(const void *left, const void *right) {
     const struct outage *a = left, *b = right;
     if (!a->service || !b->service) return order_of(a->service != NULL, b->service != NULL);
     int order = order_of(b->ms, a->ms);
+    if (!order) order = order_of(outage_is_of_site(a), outage_is_of_site(b));
     if (!order) order = order_of(a->other != NULL, b->other != NULL);
     return order ? order : strcmp(a->service->name, b->service->name);
 }
@@ -467,6 +501,31 @@ static void dependents_follow(struct rehearsal *r, size_t first) {
     outages_sort(r, first);
 }
 
+/* Returns how long the proxy's sites are unreachable, and why. */
+static struct outage entrance_outage(struct rehearsal *r, const struct service *proxy, const struct agent *agent) {
+    struct outage worst = {
+        .ms = note_of(r, proxy)->down_ms, .cause = CAUSE_PROXY, .other = is_seen(r, proxy) ? proxy : NULL};
+    for (const struct agent *a = agent; a && proxy == r->address.proxy; a = lost_after(r, a)) {
+        const struct outage o = floating_address_lose(&r->address, a);
+        if (o.ms > worst.ms) worst = o;
+    }
+    return worst;
+}
+
+/* This comes last, because depends_on does not go through the proxy. It has no budget, because a site that is left out
+ * would be reported as surviving. */
+static void sites_follow(struct rehearsal *r, const struct agent *agent, size_t first) {
+    const struct edge *all = (const struct edge *)(const void *)r->sites.data;
+    for (size_t i = 0; i < r->sites.len / sizeof *all; i = edge_index_after(&r->sites, all[i].from, UINT64_MAX)) {
+        struct outage o = entrance_outage(r, state_service(r->view->state, all[i].from), agent);
+        for (uint64_t number = 0; o.ms && (number = edge_after(&r->sites, all[i].from, number));) {
+            o.service = state_service(r->view->state, number);
+            outage_add(r, o);
+        }
+    }
+    outages_sort(r, first);
+}
+
 void rehearsal_lose(struct rehearsal *r, const struct agent *agent, const struct quorum *quorum) {
     const size_t first = rehearsal_count(r);
     const bool leaderless = quorum->breaks;
@@ -484,4 +543,5 @@ void rehearsal_lose(struct rehearsal *r, const struct agent *agent, const struct
     }
     if (leaderless) leases_end(r);
     dependents_follow(r, first);
+    if (r->sites.len) sites_follow(r, agent, first);
 }

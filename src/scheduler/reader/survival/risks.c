@@ -161,7 +161,7 @@ static void cluster_analyze(const struct view *view) {
     unrestricted.caller = &caller_unchecked;
     slab_init(&a.risks->of_service, sizeof(struct risk));
     a.risks->analyzed = true;
-    a.risks->incomplete = !survival_visit(&unrestricted, outage_take, &a) || !stacks_analyze(&a);
+    a.risks->incomplete = !survival_visit(&unrestricted, SURVIVAL_OF_SERVICES, outage_take, &a) || !stacks_analyze(&a);
 }
 
 enum risk_level risk_of(const struct view *view, const struct service *service, struct buf *ret_text) {

@@ -147,11 +147,12 @@ static void loss_write(struct json_writer *w, const struct view *view, const str
 }
 
 /* Fills in the losses that the question is about. Returns false if they are incomplete. */
-static bool survey_run(struct survey *s, const struct question *q, const struct view *view) {
+static bool survey_run(struct survey *s, const struct question *q, const struct view *view, enum survival_scope scope) {
     struct state_counts counts;
     state_counts(view->state, &counts);
     *s = (struct survey){.q = q, .soft = view->soft};
     rehearsal_init(&s->rehearsal, view, q->zone);
+    if (scope == SURVIVAL_WITH_SITES) rehearsal_count_sites(&s->rehearsal);
     s->losses = malloc((counts.agents_active + REPLICA_MEMBERS_MAX) * sizeof *s->losses);
     if (!s->losses) return false;
     for (unsigned i = 0; i < s->soft->member_count; i++)
@@ -174,7 +175,7 @@ static void survey_done(struct survey *s) {
 void survival_write(struct json_writer *w, const struct question *q, const struct view *view) {
     struct survey s;
     struct page page = question_page(q);
-    if (!survey_run(&s, q, view)) view_fail(w);
+    if (!survey_run(&s, q, view, SURVIVAL_WITH_SITES)) view_fail(w);
     member_array(w, "machines");
     for (size_t i = 0; i < s.count && view_goes_on(view, w); i++)
         if (page_takes(&page)) loss_write(w, view, &s, &s.losses[i]);
@@ -186,7 +187,7 @@ void survival_write(struct json_writer *w, const struct question *q, const struc
 bool survival_target_visit(const struct view *view, const struct question *q, outage_visitor visit, void *ctx,
                            struct survival_target *ret) {
     struct survey s;
-    bool complete = survey_run(&s, q, view);
+    bool complete = survey_run(&s, q, view, SURVIVAL_WITH_SITES);
     *ret = (struct survival_target){.matches = s.count};
     if (s.count) {
         const struct loss *loss = &s.losses[0];
@@ -199,10 +200,10 @@ bool survival_target_visit(const struct view *view, const struct question *q, ou
     return complete;
 }
 
-bool survival_visit(const struct view *view, outage_visitor visit, void *ctx) {
+bool survival_visit(const struct view *view, enum survival_scope scope, outage_visitor visit, void *ctx) {
     const struct question every_machine = {.kind = QUESTION_SURVIVAL};
     struct survey s;
-    bool complete = survey_run(&s, &every_machine, view);
+    bool complete = survey_run(&s, &every_machine, view, scope);
     for (size_t i = 0; i < s.count; i++)
         for (size_t k = 0; k < s.losses[i].count; k++)
             visit(ctx, s.losses[i].name, rehearsal_outage(&s.rehearsal, s.losses[i].first + k), &s.losses[i].quorum);
