@@ -8,6 +8,7 @@ services:
     environment:
       FLOATING_IP: ${FLOATING_IP:?set it to the IPv4 address that moves between the hosts}
       FLOATING_PEERS: ${FLOATING_PEERS:-}
+      FLOATING_EVERY_HOST: ${FLOATING_EVERY_HOST:-}
       FLOATING_INTERFACE: ${FLOATING_INTERFACE:-}
       FLOATING_ROUTER_ID: ${FLOATING_ROUTER_ID:-}
       PROXY_PORT: ${PROXY_PORT:-80}

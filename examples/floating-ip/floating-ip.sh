@@ -1,13 +1,16 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
-# Keeps FLOATING_IP on the host that runs the proxy. See docs/FLOATING-IP.md. In the mode `vrrp`, keepalived elects the
-# holder. In the mode `hook`, there is no election: the proxy's host takes the address and tells the cloud.
+# Keeps FLOATING_IP on a host that runs the proxy. See docs/reference/FLOATING-ADDRESS.md. In the mode `vrrp`,
+# keepalived elects the holder. In the mode `hook`, the proxy's host takes the address and tells the cloud. If several
+# hosts run the proxy (FLOATING_EVERY_HOST), they first elect one of them over TCP.
 set -euo pipefail
 
 ready_file=${FLOATING_READY_FILE:-/run/floating-ip/ready}
 # keepalived cannot remove the address if it is killed. The address therefore gets a lifetime, which this script renews
 # every second, and after which the kernel removes it. Conclave never takes such an address for the host's own.
 lifetime_s=5
+every_host=false
+[[ ${FLOATING_EVERY_HOST:-} != true ]] || every_host=true
 
 fail() {
     echo "floating-ip: $*" >&2
@@ -35,6 +38,8 @@ settings_read() {
     is_ipv4 "${FLOATING_IP:-}" ||
         fail "invalid FLOATING_IP '${FLOATING_IP:-}': expected an IPv4 address without a prefix"
     is_between "${PROXY_PORT:=80}" 1 65535 || fail "invalid PROXY_PORT '$PROXY_PORT': expected 1 to 65535"
+    election_port=${FLOATING_ELECTION_PORT:-112} # Tenants cannot publish or bind a port below 1024.
+    is_between "$election_port" 1 65535 || fail "invalid FLOATING_ELECTION_PORT '$election_port': expected 1 to 65535"
     router_id=${FLOATING_ROUTER_ID:-$((${FLOATING_IP##*.} ? ${FLOATING_IP##*.} : 255))}
     is_between "$router_id" 1 255 || fail "invalid FLOATING_ROUTER_ID '$router_id': expected 1 to 255"
     [[ -z ${FLOATING_HOOK:=} || -x $FLOATING_HOOK ]] || fail "FLOATING_HOOK '$FLOATING_HOOK' is not an executable file"
@@ -43,6 +48,9 @@ settings_read() {
     hook) [[ $FLOATING_HOOK ]] || fail "FLOATING_MODE hook requires FLOATING_HOOK" ;;
     *) fail "invalid FLOATING_MODE '$FLOATING_MODE': expected vrrp or hook" ;;
     esac
+    if $every_host && [[ $FLOATING_MODE == hook && -z ${FLOATING_PEERS:-} ]]; then
+        fail "FLOATING_MODE hook with FLOATING_EVERY_HOST requires FLOATING_PEERS"
+    fi
 
     interface=${FLOATING_INTERFACE:-$(interface_find)}
     [[ $interface ]] || fail "this host has no route to $FLOATING_IP: set FLOATING_INTERFACE"
@@ -109,6 +117,53 @@ delivery_watch() {
     done
 }
 
+# ---- a proxy on every host ----
+
+# Keeps the file `serves` while this host has a working proxy, from the second successful check to the second failed
+# one. A timeout takes longer than a refusal, which gives an overloaded host more time.
+proxy_watch() {
+    local now before=false
+    while :; do
+        now=false
+        if proxy_accepts "$host_address" 1; then now=true; fi
+        if $now && $before; then
+            : >"$run/serves"
+        elif ! $now && ! $before && [[ -e $run/serves ]]; then
+            rm "$run/serves"
+        fi
+        [[ $FLOATING_MODE != vrrp ]] || priority_update
+        before=$now
+        sleep 0.25
+    done
+}
+
+peer_serves() {
+    local peer found
+    read -r found < <(for peer in "${peers[@]}"; do proxy_accepts "$peer" && echo "$peer" 2>/dev/null & done)
+    [[ $found ]]
+}
+
+# Writes what keepalived adds to its priority. The holder's bonus prevents a returning host from taking the address.
+# After a partition, both sides have a holder, and the one that has reached a majority keeps the address.
+# A holder without a proxy resigns (-254), because the others would otherwise wait for three advertisements.
+priority_update() {
+    local bonus=0
+    if [[ -e $run/serves ]]; then
+        bonus=100
+        if [[ -e $run/holds && -e $run/majority ]]; then bonus=110; fi
+    elif [[ -e $run/holds ]] && ! proxy_accepts "$host_address" && peer_serves; then
+        bonus=-254
+    fi
+    [[ $bonus == "${written_bonus:-0}" ]] || echo "$bonus" >"$run/priority"
+    written_bonus=$bonus
+}
+
+majority_watch() {
+    while sleep 1; do
+        if [[ -e $run/holds ]] && reaches_majority; then : >"$run/majority"; else rm -f "$run/majority"; fi
+    done
+}
+
 # ---- keepalived ----
 
 # A failed check only lowers the priority, so some host holds the address even if no host can reach the proxy.
@@ -116,9 +171,12 @@ delivery_watch() {
 # socat limits the time to connect. The longer timeout gives an overloaded host time to start socat.
 # When a partition ends, two hosts announce the address, and an ARP cache can keep the one that then yields. The holder
 # therefore repeats its announcement every second.
+# Backups adopt the holder's interval. Until then, three of their own intervals must exceed the longest one, which is
+# 1 second, or a restarted copy would take the address during an update.
 config_print() {
-    local connect
+    local connect interval_s=1 tracked='track_script {\nproxy_reachable\nproxy_local\n}'
     connect="$(command -v socat) -lf /dev/null -u /dev/null TCP4:$host_address:$PROXY_PORT,connect-timeout=0.8"
+    if $every_host; then interval_s=0.5 tracked='track_file {\nproxy\n}'; fi
     cat <<CONFIG
 global_defs {
     script_user root
@@ -128,6 +186,11 @@ global_defs {
     vrrp_garp_master_refresh 1
     max_auto_priority -1
 }
+CONFIG
+    if $every_host; then
+        printf '%s\n' 'track_file proxy {' "file $run/priority" '}'
+    else
+        cat <<CONFIG
 vrrp_script proxy_reachable {
     script "$connect,ttl=64"
     timeout 5
@@ -140,18 +203,19 @@ vrrp_script proxy_local {
     weight 50
     fall 3
 }
+CONFIG
+    fi
+    cat <<CONFIG
 vrrp_instance floating_ip {
     interface $vrrp_interface
     virtual_router_id $router_id
     priority 100
+    advert_int $interval_s
     virtual_ipaddress {
         $FLOATING_IP/32 dev $interface
     }
-    track_script {
-        proxy_reachable
-        proxy_local
-    }
 CONFIG
+    printf '%b\n' "$tracked"
     if ((${#peers[@]})); then
         printf '%s\n' "unicast_src_ip $vrrp_address" 'unicast_peer {' "${peers[@]}" '}'
     fi
@@ -162,6 +226,11 @@ CONFIG
 keepalived_run() {
     local state states holds=false
     config_print >"$run/keepalived.conf"
+    if $every_host; then
+        echo 0 >"$run/priority"
+        job_start proxy_watch
+        job_start majority_watch
+    fi
     mkfifo "$run/states"
     exec {states}<>"$run/states"
     keepalived --dont-fork --log-console --no-syslog --vrrp --use-file "$run/keepalived.conf" \
@@ -190,11 +259,34 @@ keepalived_run() {
 hook_call() {
     local status=0 errors=$run/errors$BASHPID
     timeout --foreground 30 "$FLOATING_HOOK" "$@" "$FLOATING_IP" "$host_address" "$interface" 2>"$errors" || status=$?
+    ((status != 124)) || echo "the hook timed out after 30 seconds" >>"$errors"
     cat "$errors" >&2
     reason=$(tail -n 1 "$errors")
     : "${reason:=the hook failed with status $status}"
     rm -f "$errors"
     return $status
+}
+
+# The first start of a version on a host is its trial: if the hook fails, the copy exits. The masters then roll the
+# update back, whether or not a client is waiting. Later starts only report the failure, because a host that the cloud
+# already delivers to must keep the address. The record is lost in a reboot, which can cost one more restart.
+trial_begin() {
+    local record
+    is_trial=false
+    [[ $FLOATING_HOOK && ${FLOATING_TRIALS:-} && ${CONCLAVE_SERVICE_VERSION:-} ]] || return 0
+    record=$({ echo "$CONCLAVE_SERVICE_VERSION $FLOATING_IP $host_address" && cat "$FLOATING_SECRETS"/*; } | sha256sum)
+    if (umask 077 && mkdir -p "$FLOATING_TRIALS" && mkdir "$FLOATING_TRIALS/${record%% *}") 2>/dev/null; then
+        is_trial=true
+    fi
+    trap 'fail "the hook does not work: $(<"$run/trial")"' USR1
+}
+
+# trial_fail REASON: ends the copy, unless it is too late to roll an update back.
+trial_fail() {
+    $is_trial && ((SECONDS < 90)) || return 0
+    echo "$1" >"$run/trial"
+    kill -USR1 $$
+    exit 1
 }
 
 # A host that is cut off may still run an old proxy. It must not take the address back from the replacement.
@@ -215,14 +307,20 @@ hook_repeat() {
     local successes=0 due_s=$SECONDS options
     while :; do
         options=()
-        if [[ $FLOATING_MODE == hook ]] && ((successes >= 2)) && ! reaches_majority; then options=(--check); fi
+        if [[ $FLOATING_MODE == hook ]] && ! $every_host && ((successes >= 2)) && ! reaches_majority; then
+            options=(--check)
+        fi
         if [[ ${options[*]} && ${FLOATING_HOOK_CHECK:-} != true ]] || hook_call "${options[@]}"; then
+            touch "$run/assigned" "$run/proven"
             problem_set hook
             sleep $((++successes == 1 ? 5 : 30))
             due_s=$SECONDS
         else
             echo "floating-ip: $FLOATING_HOOK failed with status $?; retrying in 2 s" >&2 || true
-            ((SECONDS - due_s < 5)) || problem_set hook "$reason"
+            if ((SECONDS - due_s >= 5)); then
+                [[ -e $run/proven ]] || trial_fail "$reason"
+                problem_set hook "$reason"
+            fi
             sleep 2
         fi
     done
@@ -236,6 +334,7 @@ hook_check_repeat() {
             problem_set check
             pause_s=600
         else
+            [[ -e $run/checked ]] || trial_fail "$reason"
             problem_set check "$reason"
             pause_s=60
         fi
@@ -261,6 +360,7 @@ hook_stop() {
 # ---- the address ----
 
 address_renew() {
+    : >"$run/holds"
     ip address replace "$FLOATING_IP/32" dev "$interface" valid_lft $lifetime_s preferred_lft $lifetime_s
 }
 
@@ -273,6 +373,7 @@ address_hold() {
 
 address_release() {
     hook_stop
+    rm -f "$run/holds"
     ip address delete "$FLOATING_IP/32" dev "$interface" 2>/dev/null || true # keepalived has usually removed it.
 }
 
@@ -280,8 +381,6 @@ address_release() {
 # address while no proxy runs, and for a few seconds after the proxy has appeared elsewhere.
 proxy_follow() {
     local holds=false misses=0 remote=0
-    trap 'exit 0' TERM INT
-    ready_report
     while :; do
         if proxy_accepts "$host_address" 1; then
             $holds || echo "floating-ip: the proxy runs on this host, which takes $FLOATING_IP" || true
@@ -295,13 +394,169 @@ proxy_follow() {
                 address_release
             fi
         fi
+        ready_report
         sleep 0.5
     done
 }
 
-# A deployment waits for the result of the first credential check, but does not depend on it.
+# ---- the election of the mode `hook` ----
+#
+# Every host serves the line "RANK TERM FOLLOWS ADDRESS" on the election port, and reads those of its peers. The host
+# with the highest rank, then term, then address wins. FOLLOWS is 1 if it sees another host that calls the hook.
+#
+#   0  has no working proxy
+#   1  is a candidate
+#   2  has won, and is calling the hook
+#   3  is a candidate that the cloud may still deliver to, for example after a restart of this script
+#   4  is such a host that has won again
+#   5  has called the hook successfully
+#
+# A host never starts to call the hook while it or a peer sees a host that does, so a returning host changes nothing.
+
+calls_hook() { [[ $1 == [245]* ]]; }
+
+# Sets `now_cs` to the hundredths of a second since boot.
+clock_read() {
+    read -r now_cs _ </proc/uptime
+    now_cs=$((10#${now_cs/./}))
+}
+
+election_serve() {
+    while :; do
+        socat -U "TCP4-LISTEN:$election_port,bind=$vrrp_address,reuseaddr,fork,backlog=128" "OPEN:$run/vote" || true
+        sleep 1
+    done
+}
+
+# Prints "PEER VOTE", "PEER restarts" if only its proxy responds, "PEER refuses", or nothing.
+vote_fetch() {
+    local vote
+    vote=$(socat -T 0.5 -u "TCP4:$1:$election_port,connect-timeout=0.5" - 2>&1) || true
+    if [[ $vote =~ ^[0-5]\ [0-9]{9}\ [01]\ [0-9.]+$ ]]; then
+        echo "$1 $vote"
+    elif [[ $vote == *refused* ]]; then
+        if calls_hook "${votes[$1]:-}" && proxy_accepts "$1"; then echo "$1 restarts"; else echo "$1 refuses"; fi
+    fi
+}
+
+# votes_refresh PEER...: a vote remains valid for 1.5 seconds without a response. That of a holder whose copy has
+# stopped beside a working proxy remains valid for 2 seconds, which bridges an update.
+votes_refresh() {
+    local peer vote
+    while read -r peer vote; do
+        clock_read
+        case $vote in
+        restarts) valid_until[$peer]=$((heard[$peer] + 200)) ;;
+        refuses) votes[$peer]="0 000000000 0 $peer" valid_until[$peer]=$((now_cs + 150)) ;;
+        *) votes[$peer]=$vote heard[$peer]=$now_cs valid_until[$peer]=$((now_cs + 150)) ;;
+        esac
+    done < <(for peer; do vote_fetch "$peer" & done)
+    clock_read
+    for peer in "${!votes[@]}"; do ((now_cs < valid_until[$peer])) || unset "votes[$peer]"; done
+}
+
+# Sets `best` to the highest "RANK TERM ADDRESS" of a peer, `claimant` to a peer that calls the hook, `is_followed` to
+# whether a peer sees such a host, and `surplus` to the number of reachable hosts minus that of the others.
+votes_count() {
+    local peer rank peer_term follows
+    best='' claimant='' is_followed=false surplus=$((2 * (${#votes[@]} + 1) - ${#peers[@]} - 1))
+    for peer in "${!votes[@]}"; do
+        read -r rank peer_term follows _ <<<"${votes[$peer]}"
+        if [[ "$rank $peer_term $peer" > $best ]]; then best="$rank $peer_term $peer"; fi
+        if calls_hook "$rank"; then claimant=$peer; fi
+        if ((follows)); then is_followed=true; fi
+        if ((10#$peer_term > latest_term)); then latest_term=$((10#$peer_term)); fi
+    done
+}
+
+rank_update() {
+    rank=$((1 + has_won + 2 * is_delivered))
+    if ((has_won)) && [[ -e $run/assigned ]]; then rank=5 is_delivered=1; fi
+    [[ -e $run/serves ]] || rank=0
+    printf -v own '%d %09d' $rank $term
+}
+
+# Exactly half of the hosts cannot tell a failure from a partition, so they take only an address that does not respond.
+may_win() {
+    ((rank > 0 && surplus >= 0)) && [[ -z $claimant && $best < "$own $vrrp_address" ]] && ! $is_followed || return 1
+    ((surplus > 0)) || { ((!is_delivered)) && ! proxy_accepts "$FLOATING_IP"; }
+}
+
+# election_decide ASKED_ALL
+election_decide() {
+    rank_update
+    if ((has_won)) && { ((rank == 0 || surplus < 0)) || [[ $best > "$own $vrrp_address" ]]; }; then
+        echo "floating-ip: this host no longer moves $FLOATING_IP" || true
+        has_won=0
+    elif ((!has_won)) && $1 && may_win; then
+        echo "floating-ip: this host was elected, and takes $FLOATING_IP" || true
+        rm -f "$run/assigned"
+        has_won=1 term=$((latest_term + 1)) latest_term=$term
+    fi
+    # The cloud delivers to the previous holder until the hook of the next one has succeeded.
+    if ((!has_won)) && [[ $best == 5* ]]; then is_delivered=0; fi
+    rank_update
+}
+
+election_apply() {
+    local follows=0
+    # Another claimant may have called its hook last, so the winner calls its own again when that host yields.
+    if [[ $previous_claimant && -z $claimant ]]; then hook_stop; fi
+    previous_claimant=$claimant
+    if ((has_won && (surplus > 0 || rank < 5))); then
+        address_hold
+    elif ((is_delivered)); then
+        hook_stop
+        address_renew
+    elif [[ -e $run/holds ]]; then
+        address_release
+    fi
+    [[ -z $claimant ]] || follows=1
+    echo "$own $follows $vrrp_address" 1<>"$run/vote" # The length is constant, so a reader never sees a partial line.
+}
+
+election_run() {
+    local LC_ALL=C
+    local -A votes=() heard=() valid_until=()
+    local has_won=0 term=0 latest_term=0 rank own best claimant='' previous_claimant='' is_followed
+    local surplus now_cs begun_cs asks_all=true majority_s=$SECONDS
+    is_delivered=0
+    if [[ $(ip -4 -o address show to "$FLOATING_IP/32") ]]; then
+        is_delivered=1
+        address_renew
+    fi
+    if proxy_accepts "$host_address" 1; then : >"$run/serves"; fi
+    job_start proxy_watch
+    rank_update
+    echo "$own 0 $vrrp_address" >"$run/vote"
+    job_start election_serve
+    while :; do
+        clock_read
+        begun_cs=$now_cs
+        if $asks_all; then votes_refresh "${peers[@]}"; else votes_refresh "$claimant"; fi
+        votes_count
+        election_decide $asks_all
+        election_apply
+        ready_report
+        # While the holder responds, the other hosts ask only that one.
+        asks_all=true
+        if [[ $claimant ]] && ((!has_won && ${heard[$claimant]} >= begun_cs)); then asks_all=false; fi
+        if ((surplus >= 0)) || [[ $claimant ]]; then
+            if [[ -s $run/election.problem ]]; then problem_set election & fi
+            majority_s=$SECONDS
+        elif ((SECONDS - majority_s >= 10)) && [[ ! -s $run/election.problem ]]; then
+            problem_set election "most peers are unreachable at TCP port $election_port; check the firewall" &
+        fi
+        ((now_cs - begun_cs >= 50)) || sleep 0.3
+    done
+}
+
+# ---- main ----
+
+# A deployment waits for the result of the first credential check. In a trial, it also waits for the holder's hook.
 ready_await() {
     until [[ -e $run/checked || ${FLOATING_HOOK_CHECK:-} != true ]]; do sleep 0.2; done
+    while $is_trial && ((SECONDS < 45)) && [[ -e $run/holds && ! -e $run/proven ]]; do sleep 0.2; done
     touch "$ready_file"
 }
 
@@ -312,15 +567,16 @@ ready_report() {
 
 clean_up() {
     local job
-    # Without VRRP no other host takes over, so the address's lifetime bridges the time until the next copy starts.
-    [[ $FLOATING_MODE == hook ]] || address_release
+    trap '' USR1
+    # Without VRRP, the address's lifetime bridges the time until the next copy starts, or another host takes over.
+    if [[ $FLOATING_MODE == vrrp ]] || { $every_host && [[ ${is_delivered:-1} == 0 ]]; }; then address_release; fi
     for job in $(jobs -p); do kill -- "-$job" 2>/dev/null || kill "$job" 2>/dev/null || true; done
     rm -rf "$run"
 }
 
 settings_read
 mkdir -p "$(dirname "$ready_file")"
-if [[ $FLOATING_MODE == vrrp && ${listed[*]} && -z $vrrp_address ]]; then
+if [[ ($FLOATING_MODE == vrrp || $every_host == true) && ${listed[*]} && -z $vrrp_address ]]; then
     # This host would receive no advertisements, and would claim the address although another host has it.
     echo "floating-ip: this host ($host_address) is not in FLOATING_PEERS, so it will not hold $FLOATING_IP"
     touch "$ready_file"
@@ -330,6 +586,12 @@ fi
 run=$(mktemp -d /dev/shm/floating-ip.XXXXXX)
 hook_group='' ready_reported=false
 trap clean_up EXIT
+trap 'exit 0' TERM INT
+trial_begin
 [[ $FLOATING_HOOK ]] || job_start delivery_watch
 [[ ${FLOATING_HOOK_CHECK:-} != true ]] || job_start hook_check_repeat
-if [[ $FLOATING_MODE == hook ]]; then proxy_follow; else keepalived_run; fi
+case $FLOATING_MODE:$every_host in
+hook:false) proxy_follow ;;
+hook:true) election_run ;;
+vrrp:*) keepalived_run ;;
+esac

@@ -5,6 +5,7 @@ services:
     environment:
       FLOATING_MODE: hook
       FLOATING_HOOK: secrets/hook
+      FLOATING_TRIALS: /run/conclave-floating-ip # Records the versions that have started on this host.
     secrets: [{source: hook, mode: 0500}] # It is a secret because a custom hook may contain a credential.
 
 secrets:

@@ -11,6 +11,7 @@ services:
       FLOATING_IP: ${FLOATING_IP:?set it to the IPv4 address that moves between the hosts}
       FLOATING_PEERS: ${FLOATING_PEERS:-}
       FLOATING_PEERS_ALL: ${FLOATING_PEERS_ALL:-} # Tells the next `conclave proxy up` to refresh the list.
+      FLOATING_EVERY_HOST: ${FLOATING_EVERY_HOST:-}
       FLOATING_INTERFACE: ${FLOATING_INTERFACE:-}
       FLOATING_ROUTER_ID: ${FLOATING_ROUTER_ID:-}
       FLOATING_READY_FILE: ready

@@ -65,6 +65,20 @@ def settled(hosts) -> None:
     assert not [code for code, _ in hosts.alarms() if code.startswith("FLOATING")]
 
 
+def is_rolled_back(hosts, change) -> None:
+    """The masters undo the change without a client."""
+
+    def state() -> tuple:
+        [row] = hosts.view(KEEPALIVED)["services"]
+        return row["version"], row["status"], len(hosts.copies(KEEPALIVED))
+
+    version, before = state()[0], tasks(hosts, KEEPALIVED)
+    change()
+    wait_until("a new copy", PATIENCE, lambda: tasks(hosts, KEEPALIVED) != before, 0.1)
+    wait_until("the rollback", PATIENCE, lambda: state() == (version, "running", len(before)), 0.2)
+    settled(hosts)
+
+
 def test_failover_is_added_where_the_masters_accept_it(hosts):
     """Agents on loopback addresses accept x-failover without DRBD. The result must equal the example."""
     example = WHERE / "example.yaml"
@@ -128,13 +142,12 @@ def test_hetzner_needs_no_vrrp_and_a_read_only_token_is_reported_before_it_is_ne
         user.run("conclave proxy up", f"{KEEPALIVED}: unchanged")
         settled(hosts)
 
-        user.run(f"{replace_token} --detach")
-        hosts.alarm("FLOATING_IP_FAILED", "rejected the token")
+        is_rolled_back(hosts, lambda: user.run(f"{replace_token} --detach"))
         assert who(PUBLIC_IP)
         assert cloud.assignments == [hosts.public.addresses[proxy_host(hosts)]]
 
 
-def test_openstack_replaces_the_failing_hook(hosts, user):
+def test_openstack_replaces_the_hook_whose_cloud_is_gone(hosts, user):
     links = {agent.name: hosts.on(agent, "ip", "-json", "link", "show", "eth1") for agent in hosts.agents}
     ports = {name: json.loads(link)[0]["address"] for name, link in links.items()}
     with OpenStack(GATEWAY, PUBLIC_IP, ports) as cloud:
@@ -146,7 +159,8 @@ def test_openstack_replaces_the_failing_hook(hosts, user):
 
 def test_only_the_holder_calls_a_custom_hook_and_keeps_the_address_when_it_fails(hosts, user):
     calls = WHERE / "calls"
-    user.write("move-ip.sh", f'#!/bin/sh\necho "$@" >>{calls}\necho quota exceeded >&2\nexit 1\n')
+    script = f'#!/bin/sh\necho "$@" >>{calls}\necho quota exceeded >&2\ntest $(wc -l <{calls}) = 1\n'
+    user.write("move-ip.sh", script)
     user.run("conclave proxy up -d --hook move-ip.sh")
     hosts.alarm("FLOATING_IP_FAILED", "quota exceeded")
     assert who(PUBLIC_IP)

@@ -40,8 +40,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
         return 404, {"error": {"code": "not_found", "message": "not found"}}
 
     def do_GET(self) -> None:
-        status, body = self.result()
-        content = json.dumps(body).encode()
+        self.server.requests.append(f"{self.command} {self.path}")
+        fault = next((fault for part, fault in self.server.faults.items() if part in self.server.requests[-1]), None)
+        status, body = fault or self.result()
+        if not status:
+            return
+        content = (body if isinstance(body, str) else json.dumps(body)).encode()
         self.send_response(status)
         self.send_header("Content-Length", str(len(content)))
         self.end_headers()
@@ -58,12 +62,16 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class Hetzner(http.server.ThreadingHTTPServer):
-    """`addresses` are the servers' public addresses, and `assignments` lists those that have received the IP."""
+    """`addresses` are the servers' public addresses, and `assignments` lists those that have received the IP.
+
+    `faults` maps a part of a request line to the status and body of its response. Status 0 closes the connection."""
 
     def __init__(self, host: str, floating_ip: str, addresses: list[str]):
         super().__init__((host, 0), Handler)
         self.token, self.read_only_token = secrets.token_hex(16), secrets.token_hex(16)
         self.addresses, self.assignments = dict(enumerate(addresses, 100)), []
+        self.requests: list[str] = []
+        self.faults: dict[str, tuple[int, dict | str]] = {}
         self.servers = [{"id": 99, "public_net": {"ipv4": None}}]
         self.servers += [{"id": number, "public_net": {"ipv4": {"ip": ip}}} for number, ip in self.addresses.items()]
         self.floating = {"id": 7, "name": "site", "ip": floating_ip, "server": None}

@@ -13,8 +13,12 @@ CREDENTIAL = {"id": "credential-id", "secret": 'a "secret" with quotes'}
 class Handler(http.server.BaseHTTPRequestHandler):
     server: "OpenStack"
 
-    def respond(self, status: int, body: dict | None = None) -> None:
-        content = json.dumps(body or {}).encode()
+    def respond(self, status: int, body: dict | str | None = None) -> None:
+        line = f"{self.command} {self.path}"
+        status, body = next((fault for part, fault in self.server.faults.items() if part in line), (status, body))
+        if not status:
+            return
+        content = (body if isinstance(body, str) else json.dumps(body or {})).encode()
         self.send_response(status)
         if status == 201:
             self.send_header("X-Subject-Token", self.server.token)
@@ -36,7 +40,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             for interface in ("internal", "public")
         ]
         catalog = [{"type": "compute", "endpoints": endpoints[::-1]}, {"type": "network", "endpoints": endpoints}]
-        self.respond(201, {"token": {"catalog": catalog}})
+        self.respond(201, {"token": {"catalog": catalog, "roles": [{"name": name} for name in self.server.roles]}})
 
     def do_GET(self) -> None:
         url = urllib.parse.urlsplit(self.path)
@@ -64,14 +68,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class OpenStack(http.server.ThreadingHTTPServer):
-    """`ports` maps port IDs to MAC addresses. The next `failures` updates fail."""
+    """`ports` maps port IDs to MAC addresses. The next `failures` updates fail. `faults` is as in Hetzner."""
 
     def __init__(self, host: str, floating_ip: str, ports: dict[str, str]):
         super().__init__((host, 0), Handler)
         self.url, self.token = f"http://{host}:{self.server_port}", secrets.token_hex(16)
         self.ports = [{"id": name, "mac_address": mac} for name, mac in ports.items()]
         self.floating = {"id": "public", "floating_ip_address": floating_ip, "port_id": None}
-        self.failures = 0
+        self.failures, self.roles = 0, ["member", "reader"]
+        self.faults: dict[str, tuple[int, dict | str]] = {}
         self.variables = {
             "OS_AUTH_URL": f"{self.url}/identity/v3/",
             "OS_APPLICATION_CREDENTIAL_ID": CREDENTIAL["id"],

@@ -106,6 +106,7 @@ Applications and compatibility:
                                 site_recovery     lose three hosts, and restore them from s3 or sftp
                                 tutorial          type docs/TUTORIAL.md on three empty hosts
                                 failover          cut power to a site behind a floating IP address (see --help)
+                                address_moves     the same with a proxy on every host
                                 tenant_nginx      run nginx as a user who is restricted to images
                                 wagtail_site      build Wagtail, serve it over HTTPS and deploy an update
                                 traefik           route HTTPS traffic to two stacks by host name

@@ -12,21 +12,32 @@ fi
 floating_ip=$1 host_address=$2
 
 fail() {
-    echo "hetzner: $*" >&2
+    echo "hetzner: ${*//$'\n'/ }" >&2
     sleep 2 # Keeps the retries below the API's rate limit of one request per second.
     exit 1
 }
 
-# request PATH [CURL_OPTION...]: prints the response.
+# request PATH CONDITION [CURL_OPTION...]: prints the response, which must be JSON that meets this jq condition.
 request() {
-    local response
-    response=$(curl --silent --show-error --max-time 10 --write-out '%{http_code}' "${@:2}" \
+    local response status body code message name=${1%%\?*}
+    response=$(curl --silent --show-error --max-time 10 --write-out '%{http_code}' "${@:3}" \
         --header 'Content-Type: application/json' --header @<(echo "Authorization: Bearer $token") \
-        "${HCLOUD_ENDPOINT%/}/$1") || fail "cannot reach $HCLOUD_ENDPOINT"
-    case ${response: -3} in
-    2??) echo "${response%???}" ;;
-    401 | 403) fail "the API rejected the token (HTTP ${response: -3}): use a token with read and write permission" ;;
-    *) fail "${1%%\?*} returned HTTP ${response: -3}: $(jq -r .error.message <<<"${response%???}" 2>/dev/null)" ;;
+        "${HCLOUD_ENDPOINT%/}/$1" 2>&1) || fail "no response from the API for $name: ${response%%$'\n'*}"
+    status=${response: -3} body=${response%???}
+    if [[ $status == 2?? ]]; then
+        jq -ces "select(length == 1)[0] | select($2)" <<<"$body" 2>/dev/null ||
+            fail "$name returned an empty or invalid response (HTTP $status): check HCLOUD_ENDPOINT"
+        return
+    fi
+    read -r code message < <(jq -r '.error | "\(.code) \(.message // "")"' <<<"$body" 2>/dev/null) || true
+    # A firewall or an exceeded resource limit also results in 403.
+    case $status:$code in
+    401:* | 403:forbidden | 403:token_readonly)
+        fail "the API rejected the token (HTTP $status): use a token with read and write permission"
+        ;;
+    429:*) fail "the API's rate limit is exceeded (HTTP 429): try again later" ;;
+    5??:*) fail "the API is unavailable (HTTP $status for $name): ${message:-try again later}" ;;
+    *) fail "$name returned HTTP $status${message:+: $message}" ;;
     esac
 }
 
@@ -34,8 +45,10 @@ request() {
 find_by_address() {
     local page=1 response item
     while [[ $page != null ]]; do
-        response=$(request "$1?per_page=50&page=$page")
-        item=$(jq -c --arg address "$3" "first(.$1[] | select($2 == \$address))" <<<"$response")
+        # The next page must be the following one, and an empty page must be the last, so that the loop ends.
+        response=$(request "$1?per_page=50&page=$page" ".meta.pagination.next_page as \$next | .$1 | arrays
+            | all(.id | type == \"number\") and (\$next == null or (length > 0 and \$next == $page + 1))")
+        item=$(jq -c --arg address "$3" "first(.$1[] | select($2? == \$address))" <<<"$response")
         if [[ $item ]]; then
             echo "$item"
             return
@@ -53,15 +66,19 @@ read -r id assigned <<<"$(jq -r '"\(.id) \(.server)"' <<<"$floating")"
 
 if $check; then
     # A read-only token passes every lookup, so the check writes the current name back.
-    request "floating_ips/$id" --request PUT --data "$(jq -c '{name}' <<<"$floating")" >/dev/null
+    request "floating_ips/$id" .floating_ip --request PUT --data "$(jq -c '{name}' <<<"$floating")" >/dev/null
     exit 0
 fi
 [[ $assigned != "$server" ]] || exit 0
 
-action=$(request "floating_ips/$id/actions/assign" --data "{\"server\": $server}")
+is_action='.action | (.id | type == "number") and (.status | type == "string")'
+action=$(request "floating_ips/$id/actions/assign" "$is_action" --data "{\"server\": $server}")
+action_id=$(jq .action.id <<<"$action")
 while status=$(jq -r .action.status <<<"$action") && [[ $status == running ]]; do
+    ((SECONDS < 25)) || fail "the API has not finished assigning $floating_ip: action $action_id is still running"
     sleep 1
-    action=$(request "actions/$(jq .action.id <<<"$action")")
+    action=$(request "actions/$action_id" "$is_action")
 done
-[[ $status == success ]] || fail "cannot assign $floating_ip: $(jq -r .action.error.message <<<"$action")"
+[[ $status == success ]] ||
+    fail "cannot assign $floating_ip: $(jq -r '.action | .error.message? // "status \(.status)"' <<<"$action")"
 echo "hetzner: assigned $floating_ip to server $server"

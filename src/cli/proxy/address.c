@@ -137,6 +137,7 @@ static int stack_prepare(struct example *e, const struct address_settings *s) {
         return err_set(&e->client.err, ERR_INVALID, "the deployed address has a custom hook; pass it with --hook");
     setting_export(e, "FLOATING_IP", s->address);
     setting_export(e, "FLOATING_INTERFACE", s->interface);
+    setting_export(e, "FLOATING_EVERY_HOST", s->every_host ? "true" : "");
     setting_export(e, "FLOATING_ROUTER_ID", NULL);
     setting_export(e, "PROXY_PORT", NULL);
     example_file_add(e, "host.yaml");
@@ -158,15 +159,22 @@ static int stack_prepare(struct example *e, const struct address_settings *s) {
 int address_prepare(struct example *e, const struct address_settings *s, bool *ret_deploys) {
     bool has_options = s->peers || s->interface || s->cloud || s->hook;
     bool moves = s->address && strcmp(s->address, example_variable(e->stored, "FLOATING_IP")) != 0;
+    bool converts = s->every_host != !strcmp(example_variable(e->stored, "FLOATING_EVERY_HOST"), "true");
     *ret_deploys = false;
     if (!s->address && !e->stored) {
         if (!has_options) return 0;
         return err_set(&e->client.err, ERR_INVALID, "--cloud, --hook, --interface and --peers require --address");
     }
-    if (!s->address && !has_options && e->before->services[0]->stopped) return 0;
+    if (!s->address && !has_options && e->before->services[0]->stopped) {
+        if (converts)
+            service_warn("the floating IP is stopped and is set up for another kind of proxy; to start it, run "
+                         "conclave proxy up --address %s",
+                         example_variable(e->stored, "FLOATING_IP"));
+        return 0;
+    }
     *ret_deploys = true;
     /* A deployment with an image works without programs on the hosts, so it is replaced only to change a setting. */
-    e->up.no_recreate = e->stored && e->stored->image && !has_options && !moves;
+    e->up.no_recreate = e->stored && e->stored->image && !has_options && !moves && !converts;
     if (!e->up.no_recreate) return stack_prepare(e, s);
     setting_export(e, "FLOATING_IP", NULL);
     example_file_add(e, "host.yaml");

@@ -68,7 +68,7 @@ void floating_ips_alarms(const struct floating_ips *ips, const struct state *sta
         } else if (ip->holder_count > 1 && now_ms >= ip->unsettled_ms + CONFLICT_MS) {
             alarms_add(ret, "FLOATING_IP_CONFLICT", ip->unsettled_ms,
                        "allow VRRP (IP protocol 112) between the hosts, or run conclave proxy up with --cloud or "
-                       "--hook, which needs no VRRP but requires a proxy with a single copy",
+                       "--hook, which needs no VRRP; with a proxy on every host, those need TCP port 112",
                        "several hosts hold floating IP " IPV4_FORMAT ", including %s and %s", IPV4_PARTS(ip->address),
                        host_name(state, ip->holders[0], first), host_name(state, ip->holders[1], second));
             alarms_last_about(ret, ip->address);
