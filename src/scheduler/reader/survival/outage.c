@@ -193,6 +193,20 @@ static void temporary_volumes_say(struct saying *s) {
     REMEDY(" The new volumes start empty, so save the data first with conclave cp.");
 }
 
+static void swap_say(struct saying *s, const struct outage *o) {
+    WHY("Volume %s would fail over to %.64s, and the copy would start on that machine.", o->volume->name,
+        o->place.agent->hostname);
+    if (!o->place.wait_ms) return;
+    WHY(" The machine is full, so other copies would first have to move away.");
+    REMEDY("Free up capacity on %.64s to shorten the outage.", o->place.agent->hostname);
+}
+
+static void brake_say(struct saying *s) {
+    WHY("All ready copies would be lost. Replacements would be delayed because rescheduling is paused when most agents "
+        "stop responding.");
+    REMEDY("Run a copy elsewhere. To resume rescheduling during an outage, run conclave agent release-brake.");
+}
+
 static void site_say(struct saying *s, const struct outage *o) {
     if (o->cause == CAUSE_PROXY) {
         WHY("The service's sites would be unreachable until %s recovers.", o->other ? o->other->name : "the proxy");
@@ -216,9 +230,7 @@ static void outage_say(struct saying *s, const struct quorum *quorum) {
         silence_say(s, quorum->of_zone);
         break;
     case CAUSE_BRAKE:
-        WHY("All ready copies would be lost. Replacements would be delayed because rescheduling is paused when most "
-            "agents stop responding.");
-        REMEDY("Run a copy elsewhere. To resume rescheduling during an outage, run conclave agent release-brake.");
+        brake_say(s);
         break;
     case CAUSE_SAME_ZONE:
         WHY("Every machine that stores volume %s is in this zone.", o->volume->name);
@@ -229,12 +241,7 @@ static void outage_say(struct saying *s, const struct quorum *quorum) {
         advise_lease(&s->remedy, s->state, s->o);
         break;
     case CAUSE_SWAP:
-        WHY("Volume %s would fail over to %.64s, and the copy would start on that machine.", o->volume->name,
-            o->place.agent->hostname);
-        if (o->place.wait_ms) {
-            WHY(" The machine is full, so other copies would first have to move away.");
-            REMEDY("Free up capacity on %.64s to shorten the outage.", o->place.agent->hostname);
-        }
+        swap_say(s, o);
         break;
     case CAUSE_SECONDARY:
         WHY("The service would keep running, but writes would block until volume %s stops replicating to the lost "
