@@ -40,7 +40,7 @@ void lost_undos_write(struct json_writer *w, const struct view *view, const stru
     if (agent && !*zone) points_count(view, agent, zone, &counts);
     for (const struct agent *a = NULL; *zone && (a = state_agent_next(view->state, a ? a->number : 0));)
         if (is_lost(a, NULL, zone)) points_count(view, a, zone, &counts);
-    if (slab_count(&counts)) member_array(w, "lost_undos");
+    member_array(w, "lost_undos");
     for (uint64_t number = 0; (count = slab_next(&counts, number, &number)); number++) {
         const struct volume *volume = state_volume(view->state, number);
         json_begin_object(w);
@@ -49,6 +49,6 @@ void lost_undos_write(struct json_writer *w, const struct view *view, const stru
         member_u64(w, "points", *count);
         json_end_object(w);
     }
-    if (slab_count(&counts)) json_end_array(w);
+    json_end_array(w);
     slab_done(&counts);
 }
