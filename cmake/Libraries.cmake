@@ -67,7 +67,7 @@ pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl>=7.76)
 set(curl_functions easy_cleanup easy_getinfo easy_init easy_perform easy_setopt easy_strerror
     easy_duphandle free url url_cleanup url_get url_set
   multi_add_handle multi_cleanup multi_info_read multi_init multi_perform multi_poll multi_remove_handle
-  share_init share_setopt slist_append slist_free_all)
+  global_init share_init share_setopt slist_append slist_free_all version_info)
 list(TRANSFORM curl_functions REPLACE ".+" "void curl_\\0(void) {}\n")
 string(CONCAT curl_source ${curl_functions})
 file(CONFIGURE OUTPUT curl_names.c CONTENT "${curl_source}")

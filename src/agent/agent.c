@@ -419,6 +419,13 @@ static int key_send(void *ctx, const Conclave__Networks__KeyHeld *held) {
                             &held->base);
 }
 
+static int proxy_held_send(void *ctx, const Conclave__Networks__ProxyFileHeld *held) {
+    const struct agent_process *a = ctx;
+    if (!a->uplink) return ERR_CLOSED;
+    return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__PROXY_FILE_HELD,
+                            &held->base);
+}
+
 /* An agent that advertises a name or an IPv6 address takes its host's first IPv4 address. Returns 0 without one. */
 static uint32_t tunnel_host(const struct agent_config *c) {
     struct address first = {0};
@@ -443,6 +450,7 @@ static int fabric_start(struct agent_process *a, struct err *err) {
                                      .marks = &a->scope.marks,
                                      .send = holdings_send,
                                      .send_key = key_send,
+                                     .send_proxy = proxy_held_send,
                                      .bridge_subnet = a->config.containers.bridge_subnet,
                                      .docker_forwarding = a->config.containers.docker_forwarding,
                                      .shim_fd = runner_shim_fd,

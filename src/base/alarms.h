@@ -26,9 +26,10 @@ struct alarm {
 struct alarms { /* begins as all zero */
     struct alarm items[ALARMS_MAX];
     unsigned n;
-    unsigned left_out; /* alarms that found no place; the last item tells their number */
-    unsigned last;     /* position of the alarm that was just added, from 1; 0: it was left out */
-    bool of_cluster;   /* copied to each alarm that is added */
+    unsigned left_out;  /* alarms that found no place; the last item tells their number */
+    unsigned last;      /* position of the alarm that was just added, from 1; 0: it was left out */
+    bool of_cluster;    /* copied to each alarm that is added */
+    bool sites_unknown; /* some sites have not been checked yet, so a missing alarm does not mean that it has ended */
 };
 
 /* Adds one. `begun_ms` is the monotonic time at which its cause appeared; 0: not known. `next` is copied. */

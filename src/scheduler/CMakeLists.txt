@@ -10,7 +10,8 @@ file(GLOB CONCLAVE_SCHEDULER_SOURCES CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT
      "${CMAKE_CURRENT_SOURCE_DIR}/frameworks/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/offers/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/events/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/reader/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/api/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/marathon/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/notify/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/backups/*.c"
-     "${CMAKE_CURRENT_SOURCE_DIR}/drills/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/reader/*/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/api/*/*.c")
+     "${CMAKE_CURRENT_SOURCE_DIR}/drills/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/sites/*.c"
+     "${CMAKE_CURRENT_SOURCE_DIR}/reader/*/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/api/*/*.c")
 
 # The pure core: no clock, randomness, I/O or writable global (tools/lint looks for them in its objects).
 conclave_library(conclave_core SOURCES ${CONCLAVE_CORE_SOURCES} LIBS conclave_spec conclave_overlay conclave_proto conclave_resources conclave_base)

@@ -25,6 +25,7 @@
 #include "scheduler/api/api.h"
 #include "scheduler/backups/backups.h"
 #include "scheduler/drills/drills.h"
+#include "scheduler/sites/sites.h"
 #include "scheduler/events/watch.h"
 #include "scheduler/node/chosen_timeout.h"
 #include "scheduler/node/exposure.h"
@@ -89,6 +90,7 @@ static void master_term_ended(struct master *m) {
     notifier_term_ended(m->parts.notifier);
     backups_term_ended(m->parts.backups);
     drills_term_ended(m->parts.drills);
+    sites_term_ended(m->parts.sites);
     sessions_reset(m->parts.sessions);
     inverse_offers_reset(m->parts.inverse_offers);
     planning_reset(m->parts.planning);
@@ -509,6 +511,7 @@ static bool tick_proposals(struct master *m, uint64_t now_ms) {
     if (members_tick(m->parts.members, now_ms)) agents_members_changed(m->parts.agents);
     frameworks_tick(&m->frameworks);
     backups_tick(m->parts.backups, now_ms);
+    sites_tick(m->parts.sites, now_ms);
     return false;
 }
 
@@ -586,6 +589,7 @@ static int open_parts(struct master *m, struct err *err) {
     m->frameworks.lead = &m->lead;
     p->notifier = notifier_new(p, (struct alarm_sources){master_alarms, masters_poll, m});
     p->backups = backups_new(p);
+    p->sites = sites_new(p);
     p->drills = drills_new((struct drill_host){p, m->process.kill, master_alarms, m});
     return api_open(p, &m->api, err);
 }
@@ -694,6 +698,7 @@ void master_free(struct master *m) {
     api_free(m->api);
     notifier_free(m->parts.notifier);
     backups_free(m->parts.backups);
+    sites_free(m->parts.sites);
     drills_free(m->parts.drills);
     inverse_offers_free(m->parts.inverse_offers);
     sessions_free(m->parts.sessions);

@@ -67,6 +67,7 @@ static const char *label_read(const char *key, const char *value, struct task_la
     if (!strcmp(key, LABEL_SUBPATHS)) ret->subpaths = value;
     if (!strcmp(key, LABEL_SETUP_STEP)) ret->setup_step = value;
     if (!strcmp(key, LABEL_DOCKER_PROCESS)) ret->docker_process = true;
+    if (!strcmp(key, LABEL_PROXY_FILE)) ret->proxy_file = true;
     if (!strcmp(key, LABEL_STDIN_OPEN)) ret->stdin_open = true;
     if (strncmp(key, LABEL_PREFIX, strlen(LABEL_PREFIX)) != 0) return NULL;
     return "is not recognized: use " LABEL_WORKING_DIR ", " LABEL_STOP_SIGNAL ", " LABEL_STOP_SCOPE

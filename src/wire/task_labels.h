@@ -77,6 +77,9 @@ enum { OWN_INTERVAL = 'i', OWN_TIMEOUT = 't', OWN_START_PERIOD = 'p', OWN_START_
 #define LABEL_STEP_POSSIBLE "possible"
 #define LABEL_STEP_KNOWN    "known"
 
+/* The task gets the proxy's file (wire/overlay/proxy_file.h). It counts only together with Launch.all_networks. */
+#define LABEL_PROXY_FILE "conclave/proxy_file"
+
 /* The standard input of the task's image stays open. */
 #define LABEL_STDIN_OPEN "conclave/stdin_open"
 
@@ -105,7 +108,7 @@ struct task_labels {
     const char *working_dir; /* borrowed; NULL: the sandbox */
     int stop_signal;         /* 0: SIGTERM */
     enum label_scope stop_scope;
-    bool check_advertised, docker_process, stdin_open;
+    bool check_advertised, docker_process, stdin_open, proxy_file;
     bool spared;                                    /* LABEL_UNHEALTHY */
     uint64_t start_interval_ms, early_interval_ms;  /* 0: not set */
     const char *image_check, *image_volumes;        /* borrowed, or NULL */

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/network/proxy_directory.h"
 #include "agent/host/container_order.h"
 #include "agent/task/plan.h"
 #include "agent/common/freezer.h"
@@ -148,6 +149,9 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
     p->spec.stdin_open = labels.stdin_open && request.image;
     /* Leaders before 0.5.0 send no log position. They offer no way to exempt a path or to accept a missing disk. */
     bool guards_mounts = p->on->store->witness.position.index != 0;
+    char proxy_directory[PROXY_DIRECTORY_BYTES];
+    bool is_proxy = task_gets_proxy_file(p->task);
+    if (is_proxy && proxy_directory_provide(p->on->store->work_fd, proxy_directory, err)) return err->code;
     const struct container_order order = {.options = p->on->options,
                                           .containment = p->on->containment,
                                           .command = info->command,
@@ -173,6 +177,7 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
                                           .shared_paths = labels.shared_paths,
                                           .guards_mounts = guards_mounts,
                                           .subpaths = labels.subpaths,
+                                          .proxy_directory = is_proxy ? proxy_directory : NULL,
                                           .docker_process = labels.docker_process,
                                           .image_digest = launch->order->image_digest,
                                           .saved_image = launch->order->saved_image,

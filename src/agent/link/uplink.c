@@ -120,6 +120,8 @@ static int frame_take(struct uplink *u, uint16_t type, const uint8_t *payload, s
         return u->options.fabric ? fabric_update_take(u->options.fabric, payload, len, err) : 0;
     case FRAME(STORAGE_SERVERS):
         return u->options.fabric ? fabric_storage_take(u->options.fabric, payload, len, err) : 0;
+    case FRAME(PROXY_FILE_PIECE):
+        return u->options.fabric ? fabric_proxy_piece_take(u->options.fabric, payload, len, err) : 0;
     case FRAME(NETWORK_KEY_ORDER):
         return u->options.fabric && !u->closing ? fabric_key_order_take(u->options.fabric, payload, len, err) : 0;
     case FRAME(CERTIFICATE_NEW):

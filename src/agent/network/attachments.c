@@ -13,6 +13,7 @@
 #include "agent/network/kernel/resolver.h"
 #include "agent/network/names.h"
 #include "agent/network/private.h"
+#include "agent/network/proxy_directory.h"
 #include "agent/store/container_dir.h"
 #include "base/check.h"
 #include "base/log.h"
@@ -106,6 +107,7 @@ struct attached_copy *attachment_new(struct fabric *f, struct instance *task, co
     a->answered = container_dir_has(f->options.store->work_fd, task->path, PREPARER_JOINED);
     a->copy.attachment = attachment_copy(launched->attachment);
     a->copy.all_networks = launched->all_networks;
+    a->copy.is_proxy = task_gets_proxy_file(launched);
     a->copy.mappings = calloc(request.port_n + 1, sizeof *a->copy.mappings);
     CHECK(a->copy.mappings);
     a->copy.port_count = request.port_n;

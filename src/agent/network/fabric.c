@@ -271,9 +271,15 @@ static void ipv6_follow(struct fabric *f) {
     arena_done(&arena);
 }
 
+/* The proxy learns of a copy only when the rules that lead there are in place. */
+static void proxy_follow(struct fabric *f) {
+    if (!f->nft.running) proxy_writer_follow(&f->proxy, &f->topology);
+}
+
 static void on_soon(uv_timer_t *timer) {
     follow(timer->data);
     ipv6_follow(timer->data);
+    proxy_follow(timer->data);
     forwarding_tell(timer->data);
     troubles_judge(timer->data);
 }
@@ -314,6 +320,7 @@ static void on_tick(uv_timer_t *timer) {
 void fabric_welcome(struct fabric *f, uint32_t level) {
     struct arena arena;
     if (level >= KEYS_LEVEL) encryption_report(&f->encryption);
+    proxy_writer_welcome(&f->proxy);
     if (level < FABRIC_LEVEL || !f->options.host || geteuid() != 0) return;
     arena_init(&arena, NETVIEW_ARENA_BYTES);
     Conclave__Networks__Holdings *holdings = topology_holdings(&f->topology, &arena);
@@ -337,6 +344,11 @@ int fabric_key_order_take(struct fabric *f, const uint8_t *payload, size_t len, 
 
 int fabric_storage_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err) {
     return storage_guard_take(&f->storage, payload, len, err);
+}
+
+int fabric_proxy_piece_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err) {
+    follow_soon(f);
+    return proxy_writer_take(&f->proxy, payload, len, err);
 }
 
 /* ---- tasks ---- */
@@ -432,6 +444,7 @@ struct fabric *fabric_open(const struct fabric_options *options) {
     storage_guard_init(&f->storage, &f->options, &f->topology, &f->tenants);
     conntrack_shares_init(&f->conntrack, &f->options, &f->tenants);
     rules_init(&f->rules);
+    proxy_writer_init(&f->proxy, &f->options);
     encryption_init(&f->encryption, &f->options);
     gateways_init(&f->gateways, options->dns_loop, &f->topology, options->upstream, options->masters);
     standby_control_open(&f->standby, &f->options, &f->gateways);
@@ -481,6 +494,7 @@ void fabric_close(struct fabric *f) {
 
 void fabric_free(struct fabric *f) {
     if (!f) return;
+    proxy_writer_done(&f->proxy);
     while (!queue_empty(&f->topology.copies))
         attachment_free(QUEUE_ENTRY(f->topology.copies.next, struct attached_copy, copy.in_topology));
     gateways_reap(&f->gateways);

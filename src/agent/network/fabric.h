@@ -12,6 +12,7 @@
  *   forwarding  lets the host forward our packets, and no others
  *   docker      exempts our packets from the forward policy that Docker sets
  *   ipv6        the proxy that serves public TCP ports on IPv6 addresses
+ *   proxy_writer  keeps the file of the cluster's Traefik up to date, in its proxy_directory
  *   tenants     the tasks on the host's network, with their role_marks
  *   storage_guard  keeps them from storage servers for which their role has no grant
  *   conntrack_shares  keeps one role from filling the connection tracking table
@@ -55,6 +56,7 @@ struct fabric_options {
     int (*shim_fd)(const struct instance *task); /* returns a borrowed process descriptor, or -1 */
     int (*send)(void *ctx, const Conclave__Networks__Holdings *holdings);
     int (*send_key)(void *ctx, const Conclave__Networks__KeyHeld *held);
+    int (*send_proxy)(void *ctx, const Conclave__Networks__ProxyFileHeld *held);
     void (*on_alarms_changed)(void *ctx);
     void *ctx;
 };
@@ -90,6 +92,7 @@ void fabric_welcome(struct fabric *f, uint32_t level);
 int fabric_update_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err);
 int fabric_key_order_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err);
 int fabric_storage_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err);
+int fabric_proxy_piece_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err);
 
 /* Both are for every task, also one that is on no network of a stack. */
 void fabric_task_add(struct fabric *f, struct instance *task, const struct launch_task *launched);

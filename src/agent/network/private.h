@@ -14,6 +14,7 @@
 #include "agent/network/kernel/netfilter.h"
 #include "agent/network/nft.h"
 #include "agent/network/probes.h"
+#include "agent/network/proxy_writer.h"
 #include "agent/network/review.h"
 #include "agent/network/rules.h"
 #include "agent/network/standby_control.h"
@@ -49,6 +50,7 @@ struct fabric {
     struct forwarding forwarding;
     struct docker_forwarding docker;
     struct ipv6_control ipv6;
+    struct proxy_writer proxy;
     struct nft_run nft;
     struct rules_change change;                     /* that nft is applying */
     int lock_fd, routes_fd, firewall_fd, probes_fd; /* -1 while there is no network */

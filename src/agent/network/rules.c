@@ -207,6 +207,16 @@ static void service_derive(const struct topology *p, uint32_t address, struct el
     if (known && !b.count) starting_derive(p, address, ret);
 }
 
+size_t rules_backends(const struct topology *p, uint32_t address, uint32_t ret[NETVIEW_COPIES_MAX]) {
+    const struct held_network *network = topology_network(p, NETWORK_PUBLIC);
+    const struct netview_service *found = network ? netview_service(&network->view, address) : NULL;
+    struct backends b = {0};
+    if (found) backends_offer(p, found->parsed->serving, found->parsed->n_serving, 0, &b);
+    for (size_t i = 0; i < b.count; i++)
+        ret[i] = b.items[i].address;
+    return b.count;
+}
+
 /* ---- what the machine needs ---- */
 
 static void copy_derive(const struct topology *p, const struct local_copy *copy, struct elements *ret) {

@@ -57,4 +57,7 @@ void ruleset_print_removal(const char *tag, struct buf *ret);
 /* Appends the table without elements. */
 void ruleset_print(const struct topology *p, struct buf *ret);
 
+/* Writes the copies to which the virtual address of a service with Traefik labels leads, and returns their number. */
+size_t rules_backends(const struct topology *p, uint32_t address, uint32_t ret[NETVIEW_COPIES_MAX]);
+
 #endif

@@ -11,6 +11,7 @@
 #include "agent/network/ipv6/proxy.h"
 #include "agent/network/kernel/netlink.h"
 #include "agent/network/private.h"
+#include "agent/network/proxy_directory.h"
 #include "agent/network/storage_rules.h"
 #include "base/log.h"
 
@@ -66,6 +67,7 @@ bool fabric_sweep(uv_loop_t *loop, int work_fd) {
     if (geteuid() == 0) docker_forwarding_sweep(loop);
     (void)unlinkat(work_fd, "meta/" IPV6_PROXY_SOCKET, 0); /* The proxy then exits. */
     (void)unlinkat(work_fd, "meta/" DNS_STANDBY_SOCKET, 0);
+    proxy_directory_remove(work_fd);
     int rc = tag_read(work_fd, tag, &err);
     if (geteuid() == 0) storage_rules_sweep(rc ? TAG_ALONE : tag);
     if (rc == ERR_NOT_FOUND) return true;

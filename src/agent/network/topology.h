@@ -31,6 +31,7 @@ struct local_copy {
     uint32_t servers[COPY_SERVERS_MAX]; /* the IPv4 addresses under its key `dns` */
     size_t server_count;
     bool all_networks; /* It reaches what the host's own programs do. */
+    bool is_proxy;     /* It reads the proxy's file. */
     bool admitted;     /* Its networks know it, so it has rules. */
 };
 

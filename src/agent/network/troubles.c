@@ -24,6 +24,7 @@ static void host_judge(const struct fabric *f, struct alarm_list *list) {
     if (!failure->code && !topology_is_empty(&f->topology)) failure = &f->forwarding.failure;
     if (!failure->code && f->paths.forwarding_blocked && *f->paths.text) failure = &f->docker.failure;
     if (!failure->code) failure = &f->ipv6.failure;
+    if (!failure->code) failure = &f->proxy.failure;
     struct fabric_alarm *a;
     if (failure->code) {
         a = alarm_add(list, "NETWORK_FAILED");

@@ -18,6 +18,7 @@
 #include "agent/prepare/secret_files.h"
 #include "agent/prepare/storage.h"
 #include "base/check.h"
+#include "wire/overlay/proxy_file.h"
 #include "wire/uri.h"
 
 /* That is how the GPU of another task is mounted. crun would lift "nodev" unless it is told it again. */
@@ -100,6 +101,14 @@ static int mount_points_add(const struct job *job, const struct mounted *parent,
     return 0;
 }
 
+static int proxy_file_mount(struct job *job, struct mounts *mounts, struct err *err) {
+    job->step = "mount the proxy's configuration";
+    int source = path_open(AT_FDCWD, job->order->proxy_directory, O_PATH | O_DIRECTORY, 0);
+    if (source < 0) return err_sys(err, errno, "opening %.150s", job->order->proxy_directory);
+    return mounts_add(mounts, source, PROXY_FILE_MOUNT,
+                      MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOEXEC | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOSUID, err);
+}
+
 int mounts_open(struct job *job, const char *image, struct mounts *mounts, struct err *err) {
     struct container_request *r = &job->request;
     const struct mounted *opened = mounts->items + mounts->n;
@@ -112,6 +121,7 @@ int mounts_open(struct job *job, const char *image, struct mounts *mounts, struc
     }
     for (size_t i = 0; rc == 0 && i < r->volume_n; i++)
         if (r->volumes[i].kind == VOLUME_SECRET) rc = mount_points_add(job, &opened[i], opened + r->volume_n, err);
+    if (rc == 0 && job->order->proxy_directory) rc = proxy_file_mount(job, mounts, err);
     return rc ? rc : host_mounts_report(job, err);
 }
 

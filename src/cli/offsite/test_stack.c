@@ -77,6 +77,7 @@ static void ports_isolate(const struct test_stack *stack, Spec *spec) {
     uint16_t first = spec_first_inside_port(spec);
     spec->n_public_ports = spec->n_port_names = spec->n_expose = spec->n_labels = spec->n_deploy_labels = 0;
     spec->has_ports_local = spec->ports_local = spec->has_all_networks = spec->all_networks = false;
+    spec->proxy = NULL;
     spec->expose = list_new(stack, 1);
     if (first) spec->expose[spec->n_expose++] = word_format(stack->arena, "%u", first);
 }

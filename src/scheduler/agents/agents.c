@@ -267,6 +267,8 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
         agents_networks_take(a, l, payload, len, &arena);
     else if (type == FRAME(NETWORK_KEY_HELD) && ours)
         agents_key_take(a, l, payload, len, &arena);
+    else if (type == FRAME(PROXY_FILE_HELD) && ours)
+        link_proxy_file_take(&l->networks.proxy, payload, len, &arena);
     else if (type == FRAME(LEASES_WANTED) && ours)
         agents_leases_take(a, l, payload, len);
     else if (type == CONCLAVE__RESTART_LINK__FRAME_TYPE__REQUEST && ours)

@@ -68,6 +68,7 @@ void agents_networks_reset(struct agent_link *l) {
     queue_remove(&n->in_review);
     n->reported = false;
     n->key = (struct link_key){0};
+    n->proxy = (struct link_proxy_file){0};
 }
 
 static void review_plan(struct agents *a, struct agent_link *l) {

@@ -61,6 +61,7 @@
 #include "scheduler/agents/lease_book.h"
 #include "scheduler/agents/machine_probes.h"
 #include "scheduler/agents/standbys.h"
+#include "scheduler/agents/proxy_frames.h"
 #include "scheduler/agents/storage_list.h"
 #include "scheduler/planner/mount_groups.h"
 #include "scheduler/node/members.h"
@@ -189,6 +190,7 @@ struct link_networks { /* of networks.c, for one Welcome */
     bool ingress;      /* these two are of that frame */
     uint32_t host;
     struct link_key key;
+    struct link_proxy_file proxy;
     bool proposing;         /* an AgentNetwork is under way */
     struct queue held;      /* struct held_view: what it has once it has read all that was sent */
     struct map index;       /* of the same, by name */

@@ -20,6 +20,8 @@
 #include "scheduler/notify/notifier.h"
 #include "scheduler/reader/backups/backup_alarms.h"
 #include "scheduler/reader/backups/backup_rows.h"
+#include "scheduler/sites/alarms.h"
+#include "scheduler/sites/sites.h"
 #include "scheduler/state/join_tokens.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/principals.h"
@@ -98,6 +100,7 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     http_server_stats(call->server, &http);
     alarm_of_share(&parts->shares, "clients", http.connections - http.idle, parts->shares.http, ret);
     reader_alarms(parts->reader, ret);
+    acme_client_alarms_add(parts->lead->state, ret);
     ret->of_cluster = true;
     voters_alarms(parts->lead, ret);
     agents_alarms(parts->agents, ret);
@@ -110,6 +113,7 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     if (parts->lead->current) backup_warnings(parts->lead->state, NULL, NULL, ret);
     if (parts->lead->current) backup_space_warnings(parts->lead->state, agents_snapshot_space, parts->agents, ret);
     if (parts->lead->current) alarms_of_join_tokens(parts->lead->state, ret);
+    if (parts->lead->current) sites_alarms(parts->sites, ret);
     notifier_alarms(parts->notifier, ret);
     if (parts->lead->current && state_principals_unconfirmed(parts->lead->state))
         alarms_add(

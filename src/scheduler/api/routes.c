@@ -6,6 +6,8 @@
 #include "net/operator/routes.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/marathon.h"
+#include "scheduler/api/sites/site_calls.h"
+#include "scheduler/sites/probes.h"
 #include "wire/pushed_image.h"
 #include "wire/volume_stream.h"
 
@@ -16,6 +18,7 @@ static const struct route routes[] = {
     {"/page", 0, RIGHT_ANYBODY, RIGHT_NONE, api_page},
     {"/health", ROUTE_PROBE, RIGHT_ANYBODY, RIGHT_NONE, api_health},
     {"/ready", ROUTE_EXACT | ROUTE_PROBE, RIGHT_ANYBODY, RIGHT_NONE, api_ready},
+    {ACME_CHALLENGE_PATH, ROUTE_PROBE, RIGHT_ANYBODY, RIGHT_NONE, api_acme_challenge},
     {"/version", 0, RIGHT_ANYBODY, RIGHT_NONE, api_version},
     {"/redirect", ROUTE_EXACT, RIGHT_ANYBODY, RIGHT_NONE, api_redirect},
     {"/metrics", ROUTE_EXACT, RIGHT_VIEW, RIGHT_NONE, api_metrics},
@@ -130,5 +133,5 @@ enum right route_right(const struct route *route, const char *method) {
 
 bool route_is_of_mesos(const struct route *route) {
     return !route_is_of_api(route) && !(route->flags & ROUTE_ANY) && route->handler != api_index &&
-           route->handler != api_page && route->handler != api_metrics;
+           route->handler != api_page && route->handler != api_metrics && route->handler != api_acme_challenge;
 }

@@ -124,7 +124,8 @@ static bool command_grows(const struct state *state, const struct command *comma
                command->type == COMMAND_service_restart || command->type == COMMAND_secret_set ||
                command->type == COMMAND_batch_put || command->type == COMMAND_batch_input ||
                command->type == COMMAND_batch_launch || command->type == COMMAND_job_run ||
-               command->type == COMMAND_job_trigger || command->type == COMMAND_image_put;
+               command->type == COMMAND_job_trigger || command->type == COMMAND_image_put ||
+               (command->type == COMMAND_certificate_set && !command->message->certificate_set->has_ordered);
     return growth_of_subscribe(c->framework_id ? state_framework_by_id(state, c->framework_id) : NULL, c) > 0;
 }
 

@@ -140,6 +140,19 @@ static bool threatens_data(const char *code) {
     return false;
 }
 
+/* Their warnings reach the webhook too, because they precede an outage. */
+static bool is_of_sites(const char *code) {
+    return !strncmp(code, "SITE_", strlen("SITE_")) || !strcmp(code, "PROXY_NOT_RESPONDING");
+}
+
+static void site_alerts_keep(struct buf *problems, const struct state *state) {
+    static const char *const codes[] = {"PROXY_NOT_RESPONDING", "SITE_CERTIFICATE_EXPIRED", "SITE_CERTIFICATE_EXPIRING",
+                                        "SITE_DNS_CHANGED",     "SITE_NOT_RESPONDING",      "SITE_NO_CERTIFICATE",
+                                        "SITE_NO_ROUTE"};
+    for (size_t i = 0; i < ARRAY_SIZE(codes); i++)
+        alerts_keep(problems, state, NULL, codes[i]);
+}
+
 static bool is_first_of_code(const struct alarms *alarms, const struct alarm *alarm) {
     for (const struct alarm *a = alarms->items; a < alarm; a++)
         if (!strcmp(a->code, alarm->code)) return false;
@@ -155,11 +168,12 @@ void alarm_watch_list(const struct alarm_watch *w, struct buf *problems) {
     for (const struct alarm *a = alarms.items; a < alarms.items + alarms.n; a++) {
         bool of_cluster = a->of_cluster || a->subject || !strcmp(a->code, "PEER_DISK");
         incomplete |= !strcmp(a->code, "AGENTS_MORE");
-        if (!a->only_warns || threatens_data(a->code))
+        if (!a->only_warns || threatens_data(a->code) || is_of_sites(a->code))
             alarm_append(problems, a->code, of_cluster ? 0 : r.node_id, a, a->text, a->next);
     }
     for (const struct alarm *a = alarms.items; incomplete && a < alarms.items + alarms.n; a++)
         if (is_first_of_code(&alarms, a)) alerts_keep(problems, w->lead->state, NULL, a->code);
+    if (alarms.sites_unknown) site_alerts_keep(problems, w->lead->state);
     if (w->polled.len && !w->polled.failed) (void)buf_append(problems, w->polled.data, w->polled.len);
 }
 

@@ -22,6 +22,7 @@
 #include "scheduler/state/stock.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "scheduler/state/volumes/written_files.h"
+#include "services/spec/authority.h"
 #include "services/spec/spec_storage.h"
 #include "services/spec/spec_subpaths.h"
 #include "wire/container_values.h"
@@ -109,6 +110,7 @@ static const char *ability_missing(const Conclave__Services__Spec *spec, bool pi
     const char *signal = spec->stop_signal, *scope = spec->stop_scope;
     if (spec->n_storage && !(agent->capabilities & CAPABILITY_MOUNTS_STORAGE)) return "mount shared storage";
     if (spec->n_subpaths && !(agent->capabilities & CAPABILITY_MOUNTS_SUBPATHS)) return "mount a path inside a volume";
+    if (spec->proxy && !(agent->capabilities & CAPABILITY_SERVES_PROXY)) return "give the proxy its routes";
     if (spec->exclusive && !(agent->capabilities & CAPABILITY_HOLDS_LEASES)) return "run an exclusive copy";
     if (spec->one_off && !(agent->capabilities & CAPABILITY_AWAITS_CLIENTS)) return "run a one-off command";
     if (!(agent->capabilities & (CAPABILITY_REPLICATES | CAPABILITY_SHARES_KERNEL)) && asks_for_replication(spec))

@@ -28,6 +28,7 @@
 #include "scheduler/reader/troubles.h"
 #include "scheduler/reader/survival/risks.h"
 #include "scheduler/reader/survival/survival.h"
+#include "scheduler/reader/proxy/plan.h"
 #include "scheduler/reader/proxy/routing.h"
 #include "scheduler/reader/proxy/traefik.h"
 #include "scheduler/reader/volumes/point_rows.h"
@@ -168,6 +169,7 @@ static const struct {
     [QUESTION_BATCH_TASK] = {batch_task_write, 0, NULL},
     [QUESTION_BATCH_WHY] = {batch_why_write, SOFT_AGENTS, NULL},
     [QUESTION_DRILL] = {drill_survey_write, SOFT_AGENTS | SOFT_MEMBERS, "application/octet-stream"},
+    [QUESTION_PROXY] = {proxy_plan_write, 0, "application/octet-stream"},
     [QUESTION_TROUBLES] = {troubles_write, SOFT_AGENTS | SOFT_MEMBERS, "application/octet-stream"},
 };
 

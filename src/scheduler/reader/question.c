@@ -199,7 +199,7 @@ static uint64_t services_weight(const struct state *state, const struct service 
 
 /* Whether the answer needs the analysis of survival/risks.h. The caller knows that it is about few services. */
 static bool checks_failover(const struct question *q, const struct state *state, const struct service *one) {
-    if (q->kind == QUESTION_TRAEFIK || q->kind == QUESTION_DEMAND) return false;
+    if (q->kind == QUESTION_TRAEFIK || q->kind == QUESTION_PROXY || q->kind == QUESTION_DEMAND) return false;
     for (const struct service *s = one ? one : state_service_next(state, 0); s;
          s = one ? NULL : state_service_next(state, s->number))
         if (spec_has_failover(state_version(state, s->version)->parsed)) return true;
@@ -328,6 +328,7 @@ bool question_is_short(const struct question *q, const struct state *state) {
     case QUESTION_ENDPOINTS:
     case QUESTION_TARGETS:
     case QUESTION_TRAEFIK:
+    case QUESTION_PROXY:
     case QUESTION_APPS:
     case QUESTION_DEMAND:
     case QUESTION_TROUBLES:

@@ -148,6 +148,11 @@
     X(deployment_submit, DeploymentSubmit, 6)                                                                          \
     X(deployment_step, DeploymentStep, 6)                                                                              \
     X(deployment_cancel, DeploymentCancel, 6)                                                                          \
+    X(acme_set, AcmeSet, 6)                                                                                            \
+    X(certificate_set, CertificateSet, 6)                                                                              \
+    X(certificate_fail, CertificateFail, 6)                                                                            \
+    X(certificate_request, CertificateRequest, 6)                                                                      \
+    X(certificate_remove, CertificateRemove, 6)                                                                        \
     X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route
@@ -180,6 +185,7 @@
     X(log, deployment, 1300, 6)                                                                                        \
     X(log, stack_rollback, 1300, 6)                                                                                    \
     X(log, stack_rollback, 1301, 6)                                                                                    \
+    X(services, spec, 1600, 6)                                                                                         \
     X(log, volume_restore, 1500, 6)                                                                                    \
     X(log, point_inventory, 1510, 6)                                                                                   \
     X(log, point_inventory, 1511, 6)                                                                                   \

@@ -151,7 +151,15 @@
     COUNTER(1510, mirror_last, U64)                                                                                    \
     TABLE(50, evicted_point, EVICTED_POINT, struct evicted_point, EXEMPT, "role name machine", evicted_points,         \
           evicted_point_last, NO_HOOKS)                                                                                \
-    COUNTER(1511, evicted_point_last, U64)
+    COUNTER(1511, evicted_point_last, U64)                                                                             \
+    TABLE(51, certificate, CERTIFICATE, struct certificate, LARGE, "name role source expires_wall_ms", certificates,   \
+          certificate_last, .link = certificates_link, .check = certificates_fault)                                    \
+    INDEX(certificate_names)                                                                                           \
+    COUNTER(1600, certificate_last, U64)                                                                               \
+    COUNTER(1601, certificate_revision, U64)                                                                           \
+    TABLE(52, acme_account, ACME_ACCOUNT, struct acme_account, EXEMPT, "server email", acme_accounts,                  \
+          acme_account_last, NO_HOOKS)                                                                                 \
+    COUNTER(1602, acme_account_last, U64)
 
 #define TABLES_SKIP(...)
 #define TABLES(X)         STATE_TABLES(X, TABLES_SKIP, TABLES_SKIP)
@@ -181,6 +189,7 @@
 #include "scheduler/state/services/pulled_tags.h"
 #include "scheduler/state/services/services.h"
 #include "scheduler/state/services/stacks.h"
+#include "scheduler/state/sites/certificates.h"
 #include "scheduler/state/stock.h"
 #include "scheduler/state/volumes/volumes.h"
 #endif

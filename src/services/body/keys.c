@@ -256,6 +256,7 @@ const struct compose_key compose_keys[] = {
     {"x-exclusive", KEY_SWITCH, .field = "exclusive"},
     {"x-exclusive-lease", KEY_TIME, .field = "lease_ms"},
     {"x-all-networks", KEY_SWITCH, .field = "all_networks"},
+    {"x-proxy", KEY_TEXT, .field = "proxy"},
     {"x-socket-families", KEY_WORDS, .field = "socket_families"},
     {"build", KEY_REFUSED, .field = "builds are only supported in stacks; upload the image with conclave image push"},
     {"container_name", KEY_REFUSED,

@@ -15,6 +15,12 @@ bool spec_is_floating_ip(const Conclave__Services__Spec *spec) {
     return spec->stack && !strcmp(spec->stack, FLOATING_IP_STACK) && spec_is_privileged(spec);
 }
 
+enum proxy_delivery spec_proxy_delivery(const Conclave__Services__Spec *spec) {
+    if (!spec->proxy || !spec_is_cluster_proxy(spec)) return PROXY_POLLS;
+    if (!strcmp(spec->proxy, "certificates")) return PROXY_GETS_CERTIFICATES;
+    return strcmp(spec->proxy, "routes") ? PROXY_POLLS : PROXY_GETS_ROUTES;
+}
+
 const char *spec_account(const Conclave__Services__Spec *spec) {
     return spec->user && *spec->user && !spec_user_of_image(spec) ? spec->user : "root";
 }

@@ -15,10 +15,21 @@
 #define PROXY_STACK       "proxy"
 #define PROXY_VOLUME      "proxy_certificates"
 
+#define CAPABILITY_SERVES_PROXY 2048 /* as in link.proto */
+
 /* Whether this is the cluster's proxy. Only an administrator can deploy it. */
 bool spec_is_cluster_proxy(const Conclave__Services__Spec *spec);
 /* Whether this is a service of the floating IP stack, and not one that a tenant has given its name. */
 bool spec_is_floating_ip(const Conclave__Services__Spec *spec);
+
+
+enum proxy_delivery {              /* the key x-proxy: what the agents write into the proxy's file */
+                      PROXY_POLLS, /* nothing; it fetches its routes from the API */
+                      PROXY_GETS_ROUTES,
+                      PROXY_GETS_CERTIFICATES /* and routes */
+};
+enum proxy_delivery spec_proxy_delivery(const Conclave__Services__Spec *spec);
+
 /* Returns the account that the author of an unconfined service must be allowed to run as. An image may choose root. */
 const char *spec_account(const Conclave__Services__Spec *spec);
 /* Whether only a user who controls the hosts can have deployed this. That remains true after the user is removed. */

@@ -94,16 +94,20 @@ bool proxy_label_is_sticky(const struct proxy_label *label) {
     return is_word(rest, "cookie") ? is_true(label->value) : word_take(&rest, "cookie");
 }
 
-bool spec_is_sticky(const Spec *spec) {
+bool spec_keeps_virtual_address(const Spec *spec) {
     const Conclave__Services__Pair *pair;
+    for (size_t i = 0; (pair = proxy_pair_at(spec, i)); i++)
+        if (is_word(pair->key, "traefik.docker.lbswarm") || is_word(pair->key, "traefik.swarm.lbswarm"))
+            return is_true(pair->value);
+    return false;
+}
+
+bool spec_is_sticky(const Spec *spec) {
     struct proxy_label label;
     bool sticky = false;
     for (size_t at = 0; !sticky && proxy_label_next(spec, &at, &label);)
         sticky = proxy_label_is_sticky(&label);
-    for (size_t i = 0; sticky && (pair = proxy_pair_at(spec, i)); i++)
-        if (is_word(pair->key, "traefik.docker.lbswarm") || is_word(pair->key, "traefik.swarm.lbswarm"))
-            return !is_true(pair->value);
-    return sticky;
+    return sticky && !spec_keeps_virtual_address(spec);
 }
 
 /* Whether the last part of an image's name or of a path is that, whatever its tag or its digest. */

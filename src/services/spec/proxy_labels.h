@@ -33,7 +33,9 @@ const char *proxy_kind_name(enum proxy_kind kind); /* "routers" */
 bool spec_is_proxied(const Conclave__Services__Spec *spec);
 /* Whether the label makes a load balancer keep each client on one server: by a cookie, or by its address. */
 bool proxy_label_is_sticky(const struct proxy_label *label);
-/* Whether the service has such a label, and does not ask for its virtual address with `lbswarm`. */
+/* Whether the service asks for its virtual address with `lbswarm`. */
+bool spec_keeps_virtual_address(const Conclave__Services__Spec *spec);
+/* Whether the service has a sticky label, and does not keep its virtual address. */
 bool spec_is_sticky(const Conclave__Services__Spec *spec);
 /* Whether the service is the proxy itself: it, its image or its program is called traefik, or it names our route. */
 bool spec_runs_proxy(const Conclave__Services__Spec *spec);

@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/lease.h"
 #include "base/number.h"
+#include "services/spec/authority.h"
 #include "services/spec/proxy_labels.h"
 #include "services/spec/spec_app.h"
 #include "services/spec/spec_failover.h"
@@ -450,6 +451,14 @@ static void stack_keys_check(struct reading *r, const Conclave__Services__Spec *
     volume_names_read(r, spec, "x-nocopy", spec->no_copy, spec->n_no_copy);
 }
 
+static void proxy_key_check(struct reading *r, const Conclave__Services__Spec *spec) {
+    if (!spec->proxy) return;
+    require(r, spec_is_cluster_proxy(spec), "x-proxy", "requires the stack " PROXY_STACK " and x-all-networks: true");
+    require(r, spec_proxy_delivery(spec) != PROXY_POLLS, "x-proxy", "must be routes or certificates");
+    require(r, spec->image && spec->n_networks && !spec->schedule, "x-proxy",
+            "requires a service that runs an image on a stack network");
+}
+
 bool stack_key_valid(const char *key) {
     size_t len = strlen(key);
     return len > 0 && len <= STACK_KEY_MAX && strspn(key, LOWER_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ._-") == len;
@@ -540,6 +549,7 @@ int spec_read(const Conclave__Services__Spec *spec, struct policy *ret, struct e
     need_read(&r, spec, &policy);
     volume_names_read(&r, spec, "x-caches", spec->caches, spec->n_caches);
     stack_keys_check(&r, spec);
+    proxy_key_check(&r, spec);
     if (r.rc == 0) r.rc = spec_order_check(spec, err);
     if (r.rc == 0) r.rc = spec_one_off_check(spec, err);
     if (r.rc == 0) r.rc = spec_failover_check(spec, err);

@@ -36,6 +36,7 @@ void spec_one_off_make(Spec *spec, Conclave__Services__OneOff *one_off, char *na
     spec->health = spec->readiness = NULL;
     spec->restart = NULL;
     spec->failover = NULL;
+    spec->proxy = NULL;
     spec->update = spec->rollback = NULL;
     spec->n_aliases = spec->n_labels = spec->n_deploy_labels = spec->n_depends_on = spec->n_rules = 0;
     spec->has_global = spec->global = spec->has_max_per_machine = false;

@@ -21,7 +21,7 @@
 #define START_CHECK_MS    5000 /* Docker's start_interval */
 #define CHECK_MS          5000 /* the interval and the timeout of a readiness check */
 #define FAILOVER_CHECK_MS 1000 /* the start_interval with x-failover, because dependents wait for the first success */
-#define OWN_ENTRIES       22   /* variables or labels that are added to those of the specification */
+#define OWN_ENTRIES       23   /* variables or labels that are added to those of the specification */
 
 static void *memory(struct arena *arena, size_t size) {
     void *ret = arena_alloc(arena, size);
@@ -207,6 +207,7 @@ static void stack_labels_add(struct arena *arena, Mesos__V1__Labels *to, const s
     label_add(arena, to, LABEL_SETUP_STEP, (char *)recipe->setup_step);
     label_add(arena, to, LABEL_SUBPATHS, paths_join(arena, recipe->spec->subpaths, recipe->spec->n_subpaths));
     if (recipe->spec->image && recipe->docker_process) label_add(arena, to, LABEL_DOCKER_PROCESS, (char *)"true");
+    if (recipe->spec->proxy) label_add(arena, to, LABEL_PROXY_FILE, (char *)"true");
     if (recipe->spec->stdin_open) label_add(arena, to, LABEL_STDIN_OPEN, (char *)"true");
     if (!h) return;
     uint64_t start_check_ms = spec_has_failover(recipe->spec) ? FAILOVER_CHECK_MS : START_CHECK_MS;

@@ -9,12 +9,14 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/array.h"
 #include "scheduler/reader/proxy/handover.h"
 #include "scheduler/reader/proxy/routing.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/services/sticky.h"
 #include "services/proxy/backends.h"
 #include "wire/overlay/netview.h"
+#include "wire/overlay/proxy_file.h"
 
 #define ARENA_BYTES (256u << 20)
 #define TEXT_BYTES  1024
@@ -22,12 +24,19 @@
 #define STEP        "\001" /* between the parts of a path; it sorts before all that a part may have */
 #define SERVER      "loadbalancer.server."
 #define SERVERS     "loadbalancer.servers"
+#define YIELD_BY    (1ll << 31) /* makes a priority negative */
+
+/* Every name from a label contains a colon, so these cannot collide with one. */
+#define RETRY     "conclave-retry"
+#define TRANSPORT "conclave-copies"
+#define READY     "conclave-ready"
 
 struct setting {
     const char *path;
     const char *value;
     const struct proxy_field *list; /* NULL: the value is one text */
     size_t order;                   /* Of two with one path, the first holds. */
+    size_t mark_at;                 /* where PROXY_FILE_MARK goes in the value; 0: nowhere */
 };
 
 struct settings {
@@ -42,11 +51,14 @@ struct settings {
     struct buf others;    /* the host names of all roles but one, as a regular expression */
     uint32_t others_than; /* that role's framework */
     bool others_overflow;
-    const struct site *site; /* whose labels are being read */
+    const struct service *service; /* whose labels are being read */
+    const struct site *site;
     const struct proxy_object *object;
     uint32_t copies[NETVIEW_COPIES_MAX]; /* the addresses of the site's copies, if it has sticky sessions */
     size_t copy_count;
-    bool lists_copies; /* for the object, instead of the virtual address */
+    bool lists_copies;               /* for the object, instead of the virtual address */
+    const struct traefik_file *file; /* NULL for the HTTP provider */
+    bool manages; /* the proxy reads that file, so it gets aliases, retries and addresses of copies */
 };
 
 /* ---- from labels to settings ---- */
@@ -55,6 +67,13 @@ static const char *text_take(struct settings *s) {
     const char *text = s->text.len ? arena_strndup(&s->arena, (const char *)s->text.data, s->text.len) : "";
     buf_clear(&s->text);
     return text;
+}
+
+static void path_add(struct settings *s, const char *path, const char *value, const struct proxy_field *list) {
+    if (!path || !value) return;
+    s->items = array_grow(s->items, s->count, sizeof *s->items);
+    s->items[s->count] = (struct setting){path, value, list, s->count, 0};
+    s->count++;
 }
 
 /* "tls.domains[0].main" has the parts tls, domains, [0] and main. */
@@ -66,11 +85,7 @@ static void setting_add(struct settings *s, const char *setting, const char *val
         if (*at == '[' || *at == '.') (void)buf_append_byte(&s->text, *STEP);
         if (*at != '.') (void)buf_append_byte(&s->text, (uint8_t)*at);
     }
-    const char *path = text_take(s);
-    if (!path || !value) return;
-    s->items = array_grow(s->items, s->count, sizeof *s->items);
-    s->items[s->count] = (struct setting){path, value, list, s->count};
-    s->count++;
+    path_add(s, text_take(s), value, list);
 }
 
 static size_t server_count(const struct settings *s) {
@@ -84,6 +99,12 @@ static void server_setting_add(struct settings *s, size_t server, const char *se
     setting_add(s, path, value, NULL);
 }
 
+/* A router that only leads to other routers has no service, and leaves the retries to those. */
+static bool router_retries(const struct proxy_object *object) {
+    return object->label.kind == PROXY_ROUTER && !strcmp(object->label.protocol, "http") &&
+           (object->service || proxy_object_value(object, "service"));
+}
+
 static void label_add(struct settings *s, const struct proxy_setting *setting) {
     const char *path = setting->label.setting, *value = setting->label.value;
     if (proxy_is_reference(setting->field) || proxy_is_address(setting->field)) {
@@ -92,6 +113,11 @@ static void label_add(struct settings *s, const struct proxy_setting *setting) {
     }
     if (!strcasecmp(path, "entryPoints") && site_entry_points(s->site, s->object))
         value = site_entry_points(s->site, s->object);
+    if (s->manages && !strcasecmp(path, "middlewares") && router_retries(s->object) && value) {
+        (void)buf_printf(&s->text, "%s%s" RETRY, value, *value ? "," : "");
+        value = text_take(s);
+    }
+    if (s->manages && !strcasecmp(path, "tls.certResolver") && !s->file->aliases->profile.resolver_count) return;
     if (proxy_setting_begins(setting, SERVER)) {
         if (!strcasecmp(path, SERVER "port") || !strcasecmp(path, SERVER "scheme")) return;
         for (size_t i = 0; i < server_count(s); i++)
@@ -117,6 +143,13 @@ static void server_add(struct settings *s) {
         (void)buf_printf(&s->text, IPV4_FORMAT ":%u", IPV4_PARTS(address), proxy_backend_port(spec, s->object));
         server_setting_add(s, i, http ? "url" : "address", text_take(s));
     }
+    if (!s->manages || !http || s->arena.error || spec_keeps_virtual_address(spec)) return;
+    struct setting *url = &s->items[s->count - 1];
+    url->mark_at = (size_t)(strrchr(url->value, '/') + 1 - url->value);
+    /* The default transport has the TLS settings that the proxy's administrator may have made. */
+    if (strncasecmp(url->value, "https", strlen("https")) != 0 &&
+        !proxy_object_value(s->object, "loadbalancer.serversTransport"))
+        setting_add(s, "loadbalancer.serversTransport", TRANSPORT, NULL);
 }
 
 /* ---- sticky sessions ---- */
@@ -125,7 +158,7 @@ static void server_add(struct settings *s) {
  * gets the virtual address. The proxy's machine has routes only to the copies of versions with labels. */
 static void copies_find(struct settings *s, const struct service *service) {
     s->copy_count = 0;
-    if (!version_is_sticky(s->state, state_version(s->state, service->version))) return;
+    if (s->manages || !version_is_sticky(s->state, state_version(s->state, service->version))) return;
     for (const struct slot *slot = NULL;
          s->copy_count < NETVIEW_COPIES_MAX && (slot = service_slot_after(service, slot));) {
         const struct task *copy = slot_endpoint(s->state, slot);
@@ -185,9 +218,61 @@ static void rule_narrow(struct settings *s) {
     setting_add(s, "priority", text_take(s), NULL);
 }
 
+/* ---- routers of the cluster's own proxy ---- */
+
+static const struct proxy_field list_of_names = {.type = TYPE_TEXT, .is_list = true};
+
+static long long priority_of(const struct proxy_object *router) {
+    const char *label = proxy_object_value(router, "priority");
+    long long priority = label ? strtoll(label, NULL, 10) : 0;
+    return priority ? priority : (long long)strlen(proxy_object_value(router, "rule"));
+}
+
+/* These settings precede the labels, and therefore override them. */
+static void router_adapt(struct settings *s, const struct router_reading *reading) {
+    const struct proxy_object *router = s->object;
+    if (reading->is_aliased) {
+        (void)buf_append_str(&s->text, reading->entry_points);
+        setting_add(s, "entryPoints", text_take(s), &list_of_names);
+    }
+    if (reading->yields) {
+        long long priority = priority_of(router);
+        (void)buf_printf(&s->text, "%lld",
+                         (priority < 0           ? 0
+                          : priority >= YIELD_BY ? YIELD_BY - 1
+                                                 : priority) -
+                             YIELD_BY);
+        setting_add(s, "priority", text_take(s), NULL);
+    }
+    if (router->has_tls) setting_add(s, "tls", "true", NULL);
+    if (reading->resolver) setting_add(s, "tls.certResolver", reading->resolver, NULL);
+    if (router_retries(router) && !proxy_object_value(router, "middlewares"))
+        setting_add(s, "middlewares", RETRY, &list_of_names);
+}
+
+/* Traefik retries only requests that it has not begun to send, so none arrives twice. An idle connection to a machine
+ * that has lost its power would swallow the next request, so those connections are closed early. */
+static void own_objects_add(struct settings *s) {
+    static const char *const settings[][2] = {
+        {"http" STEP "middlewares" STEP RETRY STEP "retry" STEP "attempts", "8"},
+        {"http" STEP "serversTransports" STEP TRANSPORT STEP "forwardingTimeouts" STEP "dialTimeout", "500ms"},
+        {"http" STEP "serversTransports" STEP TRANSPORT STEP "forwardingTimeouts" STEP "idleConnTimeout", "200ms"},
+        {"http" STEP "routers" STEP READY STEP "entryPoints" STEP "[0]", "conclave"},
+        {"http" STEP "routers" STEP READY STEP "rule", "Path(`/ping`)"},
+        {"http" STEP "routers" STEP READY STEP "service", "ping@internal"}};
+    for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
+        path_add(s, settings[i][0], settings[i][1], NULL);
+}
+
 /* ---- one service ---- */
 
 static void object_add(struct settings *s) {
+    if (s->file && s->object->label.kind == PROXY_ROUTER && *s->object->label.protocol != 'u') {
+        struct router_reading reading;
+        aliases_read(s->file->aliases, s->site, s->object, &reading);
+        s->file->on_router(s->file->ctx, s->service, s->object, &reading);
+        if (s->manages) router_adapt(s, &reading);
+    }
     s->lists_copies = s->copy_count && object_is_sticky(s->object);
     if (must_yield(s->site, s->object)) rule_narrow(s);
     if (proxy_object_balances(s->object)) server_add(s);
@@ -224,24 +309,26 @@ static int setting_order(const void *a, const void *b) {
 }
 
 /* Traefik reads the answer as YAML, which refuses the pairs of escapes that json_string writes for an emoji. */
-static void text_write(struct json_writer *w, const char *text, size_t len) {
+static void text_write(struct json_writer *w, const char *text, size_t len, size_t mark_at) {
     json_raw(w, "\"", 1);
-    for (const char *at = text; at < text + len; at++)
+    for (const char *at = text; at < text + len; at++) {
+        if (mark_at && at == text + mark_at) (void)buf_append_byte(w->out, PROXY_FILE_MARK);
         if ((uint8_t)*at < ' ' || *at == '"' || *at == '\\')
             (void)buf_printf(w->out, "\\u%04x", (unsigned)*at);
         else
             (void)buf_append_byte(w->out, (uint8_t)*at);
+    }
     (void)buf_append_byte(w->out, '"');
 }
 
 static void value_write(struct json_writer *w, const struct setting *setting) {
     if (!setting->list) {
-        text_write(w, setting->value, strlen(setting->value));
+        text_write(w, setting->value, strlen(setting->value), setting->mark_at);
         return;
     }
     json_begin_array(w);
     for (struct proxy_span item = {0}; proxy_item_next(setting->list, setting->value, &item);)
-        text_write(w, item.at, item.len);
+        text_write(w, item.at, item.len, 0);
     json_end_array(w);
 }
 
@@ -271,8 +358,14 @@ static void tree_write(struct json_writer *w, const struct setting *first, const
     }
 }
 
-void traefik_write(struct json_writer *w, const struct question *q, const struct view *view) {
-    struct settings s = {.question = q, .state = view->state, .routing.state = view->state};
+static bool has_labels(const struct state *state, const struct service *service) {
+    return !service->removed && spec_is_proxied(state_version(state, service->version)->parsed);
+}
+
+static void configuration_write(struct json_writer *w, const struct question *q, const struct view *view,
+                                const struct traefik_file *file) {
+    struct settings s = {.question = q, .state = view->state, .routing.state = view->state, .file = file};
+    s.manages = file && file->aliases->profile.delivery != PROXY_POLLS;
     arena_init(&s.arena, ARENA_BYTES);
     buf_init(&s.text, VALUE_BYTES);
     buf_init(&s.others, VALUE_BYTES / 4);
@@ -281,14 +374,19 @@ void traefik_write(struct json_writer *w, const struct question *q, const struct
         if (state_version(view->state, service->version)->ingress.route_count && !service->removed)
             handover_add(&s.handover, view->state, service, routing_site(&s.routing, service));
     for (const struct service *service = NULL;
+         file && view_goes_on(view, w) && (service = question_service_after(q, view->state, service));)
+        if (has_labels(view->state, service)) aliases_add(file->aliases, routing_site(&s.routing, service));
+    if (s.manages) own_objects_add(&s);
+    for (const struct service *service = NULL;
          view_goes_on(view, w) && (service = question_service_after(q, view->state, service));) {
-        if (service->removed || !spec_is_proxied(state_version(view->state, service->version)->parsed)) continue;
+        if (!has_labels(view->state, service)) continue;
+        s.service = service;
         s.site = routing_site(&s.routing, service);
         copies_find(&s, service);
         site_add(&s);
     }
     if (s.arena.error) view_fail(w);
-    if (s.count) {
+    if (s.count && (!file || s.manages)) {
         qsort(s.items, s.count, sizeof *s.items, setting_order);
         tree_write(w, s.items, s.items + s.count, 0, false);
     }
@@ -298,4 +396,38 @@ void traefik_write(struct json_writer *w, const struct question *q, const struct
     handover_done(&s.handover);
     routing_done(&s.routing);
     arena_done(&s.arena);
+}
+
+void traefik_write(struct json_writer *w, const struct question *q, const struct view *view) {
+    configuration_write(w, q, view, NULL);
+}
+
+/* Traefik runs its files as Go templates, so braces in a key or a value must not reach it as they are. */
+static void braces_escape(const struct buf *json, struct buf *ret) {
+    bool in_string = false;
+    for (size_t i = 0; i < json->len; i++) {
+        uint8_t byte = json->data[i];
+        if (byte == '"') in_string = !in_string;
+        if (in_string && (byte == '{' || byte == '}'))
+            (void)buf_printf(ret, "\\u%04x", (unsigned)byte);
+        else
+            (void)buf_append_byte(ret, byte);
+        if (byte == '\\') (void)buf_append_byte(ret, json->data[++i]);
+    }
+}
+
+void traefik_file_write(const struct question *q, const struct view *view, const struct traefik_file *file,
+                        struct buf *ret) {
+    struct json_writer w;
+    struct buf json;
+    buf_init(&json, ret->max);
+    json_writer_init(&w, &json);
+    json_begin_object(&w);
+    configuration_write(&w, q, view, file);
+    json_end_object(&w);
+    if (json.failed || !view_goes_on(view, &w))
+        ret->failed = true;
+    else
+        braces_escape(&json, ret);
+    buf_done(&json);
 }

@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "agent/network/proxy_writer.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/common/crash_point.h"
+#include "agent/common/sealed.h"
+#include "agent/network/proxy_directory.h"
+#include "agent/network/rules.h"
+#include "base/log.h"
+#include "wire/protobuf.h"
+
+_Static_assert(PROXY_FILE_COPIES_MAX == NETVIEW_COPIES_MAX, "the proxy gets all copies of a view");
+
+static const char *const part_files[PROXY_FILE_PARTS] = {PROXY_TEMPLATE_FILE, PROXY_CERTIFICATES_FILE};
+
+static void secret_clear(struct buf *b) {
+    if (b->len) explicit_bzero(b->data, b->len);
+    buf_done(b);
+    buf_init(b, PROXY_FILE_BYTES_MAX);
+}
+
+void proxy_writer_init(struct proxy_writer *w, const struct fabric_options *options) {
+    *w = (struct proxy_writer){.options = options};
+    proxy_writer_done(w);
+}
+
+void proxy_writer_done(struct proxy_writer *w) {
+    for (size_t i = 0; i < PROXY_FILE_PARTS; i++) {
+        secret_clear(&w->parts[i]);
+        secret_clear(&w->incoming[i]);
+        w->unsaved[i] = false;
+    }
+    w->written = 0;
+}
+
+static void report_send(struct proxy_writer *w) {
+    Conclave__Networks__ProxyFileHeld held = CONCLAVE__NETWORKS__PROXY_FILE_HELD__INIT;
+    uint64_t digests[PROXY_FILE_PARTS];
+    for (size_t i = 0; i < PROXY_FILE_PARTS; i++)
+        digests[i] = w->parts[i].len ? proxy_file_digest(&w->parts[i]) : 0;
+    held.digests = digests;
+    held.n_digests = w->active ? PROXY_FILE_PARTS : 0;
+    w->owes_report = w->options->send_proxy(w->options->ctx, &held) != 0;
+}
+
+void proxy_writer_welcome(struct proxy_writer *w) {
+    w->owes_report = false;
+    if (w->active) report_send(w);
+}
+
+/* After a report, the leader begins each part again. Pieces that were already under way are ignored. */
+int proxy_writer_take(struct proxy_writer *w, const uint8_t *payload, size_t len, struct err *err) {
+    struct arena arena;
+    arena_init(&arena, 2 * len + 65536);
+    const Conclave__Networks__ProxyFilePiece *piece =
+        protobuf_load(&conclave__networks__proxy_file_piece__descriptor, payload, len, &arena);
+    int rc = piece && piece->size <= PROXY_FILE_BYTES_MAX ? 0 : err_set(err, ERR_PARSE, "invalid proxy configuration");
+    if (rc == 0 && w->active && piece->part < PROXY_FILE_PARTS) {
+        struct buf *incoming = &w->incoming[piece->part];
+        if (piece->offset == 0) secret_clear(incoming);
+        if (piece->offset == incoming->len && buf_append(incoming, piece->data.data, piece->data.len) != 0)
+            rc = err_set(err, ERR_NOMEM, "out of memory for the proxy configuration");
+        if (rc == 0 && incoming->len == piece->size) {
+            secret_clear(&w->parts[piece->part]);
+            w->parts[piece->part] = *incoming;
+            buf_init(incoming, PROXY_FILE_BYTES_MAX);
+            w->unsaved[piece->part] = true;
+        }
+    }
+    if (piece && piece->data.len) explicit_bzero(piece->data.data, piece->data.len);
+    arena_done(&arena);
+    return rc;
+}
+
+static void parts_load(struct proxy_writer *w) {
+    int fd = proxy_directory_open(w->options->store->work_fd, NULL);
+    if (fd < 0) return;
+    for (size_t i = 0; i < PROXY_FILE_PARTS; i++)
+        if (file_load(fd, part_files[i], &w->parts[i], NULL)) secret_clear(&w->parts[i]);
+    (void)close(fd);
+}
+
+static int file_install(int fd, const char *name, const struct buf *text, struct err *err) {
+    int rc = file_replace(fd, PROXY_NEXT_FILE, text->data, text->len, false, err);
+    if (rc) return rc;
+    if (fchmodat(fd, PROXY_NEXT_FILE, 0644, 0) != 0 ||
+        CRASH_POINT("proxy_file", renameat(fd, PROXY_NEXT_FILE, fd, name)) != 0)
+        return err_sys(err, errno, "replacing the proxy's %s", name);
+    return 0;
+}
+
+/* The routes come last, because they contain the proxy's health check. */
+static int files_write(struct proxy_writer *w, int fd, const struct buf *routes, struct err *err) {
+    for (size_t i = 0; i < PROXY_FILE_PARTS; i++) {
+        if (w->unsaved[i] && file_install(fd, part_files[i], &w->parts[i], err)) return err->code;
+        w->unsaved[i] = false;
+    }
+    return routes ? file_install(fd, PROXY_ROUTES_FILE, routes, err) : 0;
+}
+
+static size_t copies_find(const void *topology, uint32_t address, uint32_t ret[PROXY_FILE_COPIES_MAX]) {
+    return rules_backends(topology, address, ret);
+}
+
+static int file_update(struct proxy_writer *w, const struct topology *p, struct buf *file, struct err *err) {
+    const struct buf *routes = &w->parts[PROXY_FILE_ROUTES];
+    if (!proxy_file_expand((const char *)routes->data, routes->len, copies_find, p, file))
+        return err_set(err, ERR_LIMIT, "the proxy's routes are malformed or too large");
+    uint64_t digest = proxy_file_digest(file);
+    if (digest == w->written && !w->unsaved[PROXY_FILE_ROUTES] && !w->unsaved[PROXY_FILE_CERTIFICATES]) return 0;
+    int fd = proxy_directory_open(w->options->store->work_fd, err);
+    if (fd < 0) return fd;
+    int rc = files_write(w, fd, digest == w->written ? NULL : file, err);
+    (void)close(fd);
+    if (rc == 0) w->written = digest;
+    return rc;
+}
+
+static bool runs_proxy(const struct topology *p) {
+    for (const struct queue *q = p->copies.next; q != &p->copies; q = q->next)
+        if (QUEUE_ENTRY(q, struct local_copy, in_topology)->is_proxy) return true;
+    return false;
+}
+
+static void activity_set(struct proxy_writer *w, bool active) {
+    w->owes_report |= active != w->active;
+    if (active && !w->active) parts_load(w);
+    if (!active && !w->cleared) {
+        proxy_writer_done(w);
+        proxy_directory_clear(w->options->store->work_fd);
+        w->failure = (struct err){0};
+    }
+    w->active = active;
+    w->cleared = !active;
+}
+
+void proxy_writer_follow(struct proxy_writer *w, const struct topology *p) {
+    struct err err = {0};
+    struct buf file;
+    activity_set(w, runs_proxy(p));
+    if (w->owes_report) report_send(w);
+    if (!w->parts[PROXY_FILE_ROUTES].len || !w->parts[PROXY_FILE_CERTIFICATES].len) return;
+    buf_init(&file, PROXY_FILE_BYTES_MAX);
+    if (file_update(w, p, &file, &err) && !w->failure.code)
+        log_event(LOG_ERROR, "proxy_file_not_written", "%s; the proxy keeps its previous configuration", err.text);
+    w->failure = err;
+    buf_done(&file);
+}

@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * GET /conclave/v1/sites, and the answers to ACME challenges. */
+#include <string.h>
+
+#include "base/check.h"
+#include "conclave/sites.pb-c.h"
+#include "scheduler/api/handlers.h"
+#include "scheduler/api/sites/site_calls.h"
+#include "scheduler/sites/order_policy.h"
+#include "scheduler/state/sight.h"
+
+#define ROWS_MAX        2000
+#define NAMES_SHOWN     100
+#define TOKEN_BYTES_MAX 128
+
+typedef Conclave__Sites__Site Row;
+
+struct listing {
+    const struct call *call;
+    const struct site_context *context;
+    struct site_circumstances circumstances;
+};
+
+static void *memory(const struct listing *l, size_t size) {
+    void *ret = arena_alloc(l->call->arena, size + 1);
+    CHECK(ret); /* ROWS_MAX rows are far below CALL_ANSWER_MAX. */
+    return ret;
+}
+
+static char *text_keep(const struct listing *l, const char *text) {
+    return text && *text ? memcpy(memory(l, strlen(text)), text, strlen(text) + 1) : NULL;
+}
+
+static void *message_new(const struct listing *l, const ProtobufCMessageDescriptor *type) {
+    void *message = memory(l, type->sizeof_message);
+    protobuf_c_message_init(type, message);
+    return message;
+}
+#define NEW(l, name) message_new((l), &conclave__sites__##name##__descriptor)
+
+static const char *source_name(const struct listing *l, const struct site_entry *site,
+                               const struct certificate *record) {
+    static const char *const names[] = {
+        [CERTIFICATE_ACME] = "acme", [CERTIFICATE_SUPPLIED] = "supplied", [CERTIFICATE_WILDCARD] = "wildcard"};
+    if (!record && !site->route_count) record = state_certificate(l->circumstances.state, site->name);
+    if (record) return names[record->source];
+    return l->circumstances.delivery == PROXY_GETS_CERTIFICATES ? "acme" : "proxy";
+}
+
+static Conclave__Sites__Certificate *certificate_row(const struct listing *l, const struct site_entry *site) {
+    static const char *const states[] = {[CERTIFICATE_MISSING] = "missing",
+                                         [CERTIFICATE_VALID] = "valid",
+                                         [CERTIFICATE_EXPIRING] = "expiring",
+                                         [CERTIFICATE_EXPIRED] = "expired"};
+    const struct site_circumstances *c = &l->circumstances;
+    const struct site_certificate found = site_certificate_of(site, c);
+    char name[CERTIFICATE_NAME_MAX + 1];
+    if (found.state == CERTIFICATE_UNKNOWN) return NULL;
+    Conclave__Sites__Certificate *row = NEW(l, certificate);
+    row->source = (char *)source_name(l, site, found.record);
+    row->state = (char *)states[found.state];
+    row->issuer = text_keep(l, found.issuer);
+    row->has_begins_wall_ms = row->has_expires_wall_ms = found.state != CERTIFICATE_MISSING;
+    row->begins_wall_ms = found.begins_wall_ms;
+    row->expires_wall_ms = found.expires_wall_ms;
+    row->error = text_keep(l, found.error);
+    row->names = memory(l, NAMES_SHOWN * sizeof *row->names);
+    for (const char *names = found.record ? found.record->names : "";
+         row->n_names < NAMES_SHOWN && names_next(&names, name);)
+        if (name[1]) row->names[row->n_names++] = text_keep(l, name);
+    const struct order_wish wish = order_wish_of(site, c->state, c->now_wall_ms);
+    row->has_next_order_wall_ms = c->delivery == PROXY_GETS_CERTIFICATES && wish.wanted;
+    row->next_order_wall_ms = wish.at_wall_ms > c->now_wall_ms ? wish.at_wall_ms : c->now_wall_ms;
+    return row;
+}
+
+static void findings_fill(const struct listing *l, const struct site_findings *f, Row *row) {
+    static const char *const dns[] = {[SITE_DNS(UNKNOWN)] = "unknown",
+                                      [SITE_DNS(CLUSTER)] = "cluster",
+                                      [SITE_DNS(ELSEWHERE)] = "elsewhere",
+                                      [SITE_DNS(UNRESOLVED)] = "unresolved"};
+    row->has_status = f->status != 0;
+    row->status = f->status;
+    row->error = text_keep(l, f->error);
+    row->has_checked_wall_ms = f->checked_wall_ms != 0;
+    row->checked_wall_ms = f->checked_wall_ms;
+    row->dns = (char *)dns[f->dns];
+    row->addresses = memory(l, f->address_count * sizeof *row->addresses);
+    for (; row->n_addresses < f->address_count; row->n_addresses++)
+        row->addresses[row->n_addresses] = text_keep(l, f->addresses[row->n_addresses]);
+}
+
+static Row *site_row(const struct listing *l, const struct site_entry *site) {
+    Row *row = NEW(l, site);
+    struct site_verdict verdict;
+    row->name = text_keep(l, site->name);
+    row->role = text_keep(l, site_role(site, l->circumstances.state));
+    row->routes = memory(l, site->route_count * sizeof(Conclave__Sites__Route *));
+    for (; row->n_routes < site->route_count; row->n_routes++) {
+        Conclave__Sites__Route *route = row->routes[row->n_routes] = NEW(l, route);
+        route->url = site->routes[row->n_routes]->url;
+        route->service = site->routes[row->n_routes]->service;
+    }
+    findings_fill(l, &site->findings, row);
+    row->certificate = certificate_row(l, site);
+    site_judge(site, &l->circumstances, &verdict);
+    row->note = text_keep(l, verdict.note);
+    if (!verdict.code) return row;
+    row->problem = NEW(l, problem);
+    row->problem->code = (char *)verdict.code;
+    row->problem->text = text_keep(l, verdict.text);
+    row->problem->next = text_keep(l, verdict.next);
+    row->problem->outage = verdict.outage;
+    return row;
+}
+
+static Conclave__Sites__Proxy *proxy_row(const struct listing *l) {
+    const struct site_context *c = l->context;
+    const struct service *service = context_proxy(c);
+    if (!service) return NULL;
+    Conclave__Sites__Proxy *row = NEW(l, proxy);
+    row->service = service->name;
+    row->kind = (char *)(c->delivery == PROXY_GETS_CERTIFICATES ? "every-host" : "single");
+    row->current = c->delivery != PROXY_POLLS;
+    row->hosts = memory(l, c->host_count * sizeof(Conclave__Sites__ProxyHost *));
+    for (size_t i = 0; i < c->host_count && caller_may(l->call->caller, RIGHT_VIEW); i++) {
+        const struct agent *agent = state_agent(c->lead->state, c->hosts[i].agent);
+        if (!agent) continue;
+        Conclave__Sites__ProxyHost *host = row->hosts[row->n_hosts++] = NEW(l, proxy_host);
+        host->machine = agent->hostname;
+        host->has_responds = c->hosts[i].is_checked;
+        host->responds = c->hosts[i].failed_checks < SITE_FAILED_CHECKS;
+    }
+    return row;
+}
+
+static bool is_asked_for(const struct listing *l, const struct site_entry *site, const char *name) {
+    const struct api_args *a = l->call->args;
+    const char *role = site_role(site, l->circumstances.state);
+    bool has_service = !*a->service;
+    for (size_t i = 0; i < site->route_count; i++)
+        has_service |= !strcmp(site->routes[i]->service, a->service);
+    if (!has_service || (*name && strcmp(site->name, name) != 0) || (*a->role && strcmp(role, a->role) != 0))
+        return false;
+    return *role ? caller_sees_role(l->call->caller, role) : caller_may(l->call->caller, RIGHT_VIEW);
+}
+
+void serve_list_sites(struct call *call) {
+    const struct api_args *a = call->args;
+    Conclave__Sites__Sites out = CONCLAVE__SITES__SITES__INIT;
+    char name[CERTIFICATE_NAME_MAX + 1] = "";
+    if (*a->name && !call_site_name(call, name)) return;
+    const struct site_context *context = call_sites(call);
+    if (!context) return;
+    const struct listing l = {call, context, sites_circumstances(call->parts->sites)};
+    const uint64_t limit = a->limit && a->limit < ROWS_MAX ? a->limit : ROWS_MAX;
+    uint64_t skip = a->offset;
+    out.sites = memory(&l, limit * sizeof(Row *));
+    for (size_t i = 0; i < context->table.count; i++) {
+        if (!is_asked_for(&l, context->table.entries[i], name)) continue;
+        if (skip)
+            skip--;
+        else if (out.n_sites < limit)
+            out.sites[out.n_sites++] = site_row(&l, context->table.entries[i]);
+        else
+            out.left_out++;
+    }
+    out.has_left_out = out.left_out > 0;
+    out.proxy = proxy_row(&l);
+    if (*name && !out.n_sites)
+        call_reply_format(call, 404, "Site %s not found: see conclave site ls", name);
+    else
+        reply_message(call->x, &out.base);
+}
+
+/* The answer is of use only to the holder of the account's key, so every master gives it for every token. */
+void api_acme_challenge(struct call *call) {
+    const struct acme_account *account = state_acme_account(call->lead->state);
+    const char *token = strrchr(call->request->path, '/') + 1;
+    const size_t len = strspn(token, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_");
+    struct buf body;
+    if (!account || !*account->thumbprint || !len || len > TOKEN_BYTES_MAX || token[len]) {
+        call_reply_text(call, 404, "Challenge not found");
+        return;
+    }
+    buf_init(&body, TOKEN_BYTES_MAX + CERTIFICATE_TEXT_MAX + 2);
+    (void)buf_printf(&body, "%s.%s", token, account->thumbprint);
+    call_reply_body(call, "application/octet-stream", &body);
+    buf_done(&body);
+}

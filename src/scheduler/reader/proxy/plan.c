@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/reader/proxy/plan.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "conclave/site_work.pb-c.h"
+#include "scheduler/reader/proxy/traefik.h"
+#include "wire/overlay/proxy_file.h"
+#include "wire/protobuf.h"
+
+typedef Conclave__SiteWork__Plan__Route Route;
+
+struct planner {
+    const struct state *state;
+    struct aliases aliases;
+    struct buf *out;
+};
+
+/* Concatenated messages merge, so each route is appended as a plan of its own. */
+static void route_append(struct buf *out, Route *route) {
+    Conclave__SiteWork__Plan plan = CONCLAVE__SITE_WORK__PLAN__INIT;
+    plan.routes = &route;
+    plan.n_routes = 1;
+    (void)protobuf_print(&plan.base, out);
+}
+
+/* Returns the path of the first URL with that host name, or NULL. */
+static const char *path_find(const struct proxy_urls *urls, const char *name) {
+    for (size_t i = 0; i < urls->count; i++) {
+        const char *host = strstr(urls->items[i], "://") + strlen("://");
+        if (!strncasecmp(host, name, strlen(name)) && host[strlen(name)] == '/') return host + strlen(name);
+    }
+    return NULL;
+}
+
+static void defect_write(const struct proxy_profile *profile, const struct proxy_object *router,
+                         const struct router_reading *reading, Route *route, char *text, size_t size) {
+    const char *label = proxy_object_value(router, "entryPoints");
+    const bool polls = profile->delivery == PROXY_POLLS;
+    route->has_needs_update = route->needs_update = polls && (reading->is_aliased || reading->resolver);
+    if (!profile->entry_point_count || !label) return;
+    if (!*reading->entry_points || (polls && reading->is_aliased && reading->on_https && !reading->yields)) {
+        (void)snprintf(text, size, "router %.*s of %s has the entry points '%.60s', on which the proxy serves no sites",
+                       (int)router->label.name_len, router->label.name, route->service, label);
+        route->defect = text;
+    }
+}
+
+static void on_router(void *ctx, const struct service *service, const struct proxy_object *router,
+                      const struct router_reading *reading) {
+    struct planner *p = ctx;
+    const char *rule = proxy_object_value(router, "rule");
+    const bool is_http = !strcmp(router->label.protocol, "http");
+    char url[PROXY_URL_BYTES + 16], defect[400];
+    struct rule_host_walk walk = {.token.at = rule};
+    struct proxy_urls urls;
+    Route route = CONCLAVE__SITE_WORK__PLAN__ROUTE__INIT;
+    if (reading->is_redundant) return;
+    urls.count = 0;
+    proxy_urls_add(&urls, router);
+    route.name = walk.name;
+    route.url = url;
+    route.service = service->name;
+    route.service_number = service->number;
+    route.role = (char *)service_role(p->state, service);
+    route.serving = !service->stopped && service->counts.ready > 0;
+    route.deployed_wall_ms = state_version(p->state, service->version)->created_wall_ms;
+    defect_write(&p->aliases.profile, router, reading, &route, defect, sizeof defect);
+    route.needs_certificate = reading->has_tls && !route.defect;
+    route.checked = !route.defect && (reading->has_tls ? reading->on_https : is_http && reading->on_http);
+    for (size_t len; (len = rule_host_next(&walk));) {
+        walk.name[len] = '\0';
+        for (char *at = walk.name; *at; at++)
+            *at = (char)tolower((unsigned char)*at);
+        const char *path = path_find(&urls, walk.name);
+        if (is_http && !path && strchr(rule, '!')) continue; /* The rule may exclude the name. */
+        (void)snprintf(url, sizeof url, "%s://%s%s",
+                       !is_http           ? "tcp"
+                       : reading->has_tls ? "https"
+                                          : "http",
+                       walk.name,
+                       path      ? path
+                       : is_http ? "/"
+                                 : "");
+        route_append(p->out, &route);
+    }
+}
+
+void proxy_plan_write(struct json_writer *w, const struct question *q, const struct view *view) {
+    const struct service *proxy = state_cluster_proxy(view->state);
+    struct planner p = {.state = view->state, .out = w->out};
+    Conclave__SiteWork__Plan plan = CONCLAVE__SITE_WORK__PLAN__INIT;
+    struct buf file;
+    if (!proxy) return;
+    proxy_profile_read(state_version(view->state, proxy->version)->parsed, &p.aliases.profile);
+    buf_init(&file, PROXY_FILE_BYTES_MAX);
+    traefik_file_write(q, view, &(struct traefik_file){&p.aliases, on_router, &p}, &file);
+    plan.has_file = true;
+    plan.file = (ProtobufCBinaryData){file.len, file.data};
+    if (file.failed || protobuf_print(&plan.base, w->out)) view_fail(w);
+    buf_done(&file);
+    aliases_done(&p.aliases);
+}

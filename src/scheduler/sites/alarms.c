@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/sites/alarms.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/hash.h"
+#include "scheduler/reader/proxy/profile.h"
+#include "scheduler/sites/acme_client.h"
+
+#define GROUP_SITES_MAX  5  /* that get an alarm of their own; one more alarm counts the others */
+#define SITE_ALARMS_MAX  40 /* leaves room for the other alarms of the cluster */
+#define PROXY_ALARMS_MAX 5
+#define FIRST_CHECKS_MS  300000
+
+struct group { /* the sites of one team with the same problem */
+    uint64_t team;
+    const char *code;
+    const struct site_entry *sites[GROUP_SITES_MAX + 1];
+    size_t count;
+    bool outage; /* of any site */
+};
+
+struct groups {
+    struct group items[SITE_ALARMS_MAX];
+    size_t count;
+};
+
+static void group_add(struct groups *groups, const struct site_entry *site, const struct site_verdict *verdict) {
+    struct group *g = groups->items;
+    while (g < groups->items + groups->count && (g->team != site->team || strcmp(g->code, verdict->code) != 0))
+        g++;
+    if (g == groups->items + SITE_ALARMS_MAX) return;
+    if (g == groups->items + groups->count)
+        groups->items[groups->count++] = (struct group){site->team, verdict->code, {0}, 0, false};
+    g->outage |= verdict->outage;
+    /* The oldest sites keep their places, so that a new one does not end the alert of another. */
+    size_t place = g->count < GROUP_SITES_MAX + 1 ? g->count : GROUP_SITES_MAX + 1;
+    for (; place > 0 && g->sites[place - 1]->since_wall_ms > site->since_wall_ms; place--)
+        if (place <= GROUP_SITES_MAX) g->sites[place] = g->sites[place - 1];
+    if (place <= GROUP_SITES_MAX) g->sites[place] = site;
+    g->count++;
+}
+
+static void group_alarms_add(const struct group *g, size_t room, const struct site_circumstances *circumstances,
+                             struct alarms *ret) {
+    const size_t named = g->count <= room ? g->count : room - 1;
+    struct site_verdict v;
+    for (size_t i = 0; i < named; i++) {
+        site_judge(g->sites[i], circumstances, &v);
+        alarms_add(ret, v.code, 0, v.next, "%s", v.text);
+        alarms_last_about(ret, hash64_of(g->sites[i]->name, strlen(g->sites[i]->name)) | 1);
+        if (!v.outage) alarms_last_only_warns(ret);
+    }
+    if (named == g->count) return;
+    site_judge(g->sites[named], circumstances, &v);
+    alarms_add(ret, v.code, 0, "list them with conclave site ls", "%.170s; %zu more sites have this problem", v.text,
+               g->count - named - 1);
+    alarms_last_about(ret, g->team | 1);
+    if (!g->outage) alarms_last_only_warns(ret);
+}
+
+static bool is_new_leader(const struct site_context *c) {
+    return leader_current_for_ms(c->lead) < FIRST_CHECKS_MS;
+}
+
+static void proxy_alarms_add(const struct site_context *c, const struct service *proxy, struct alarms *ret) {
+    size_t failing = 0, listed = 0;
+    char next[300];
+    if (proxy->stopped && c->table.count) {
+        (void)snprintf(next, sizeof next, "run conclave start %s", proxy->name);
+        alarms_add(ret, "PROXY_NOT_RESPONDING", 0, next, "the proxy is stopped, so no site is served");
+        alarms_last_only_warns(ret);
+    }
+    for (size_t i = 0; i < c->host_count; i++)
+        failing += c->hosts[i].failed_checks >= SITE_FAILED_CHECKS;
+    for (const struct proxy_host *h = c->hosts; h < c->hosts + c->host_count && listed < PROXY_ALARMS_MAX; h++) {
+        const struct agent *agent = state_agent(c->lead->state, h->agent);
+        ret->sites_unknown |= is_new_leader(c) && h->address && (!h->is_checked || h->failed_checks == 1);
+        if (!agent || h->failed_checks < SITE_FAILED_CHECKS) continue;
+        (void)snprintf(
+            next, sizeof next,
+            "see conclave logs %s, and check that the machine is up and admits the masters to ports 80 and 443",
+            proxy->name);
+        alarms_add(ret, "PROXY_NOT_RESPONDING", 0, next, "the proxy on %.100s does not respond to the leader",
+                   agent->hostname);
+        alarms_last_about(ret, h->agent);
+        alarms_last_on_agent(ret, h->agent);
+        /* A proxy that has never responded may only be behind a firewall. */
+        if (failing < c->host_count || !h->has_responded) alarms_last_only_warns(ret);
+        listed++;
+    }
+}
+
+/* A new leader needs two checks to confirm what its predecessor had found. */
+static bool is_unconfirmed(const struct site_entry *site) {
+    const struct site_findings *f = &site->findings;
+    return site->route_count &&
+           (!f->checked_wall_ms || f->failed_requests == 1 || f->failed_certificates == 1 || f->failed_lookups == 1);
+}
+
+void site_alarms_add(const struct site_context *c, const struct site_circumstances *circumstances, struct alarms *ret) {
+    const struct service *proxy = context_proxy(c);
+    struct groups groups = {.count = 0};
+    if (!proxy) return;
+    proxy_alarms_add(c, proxy, ret);
+    for (size_t i = 0; i < c->table.count; i++) {
+        struct site_verdict verdict;
+        site_judge(c->table.entries[i], circumstances, &verdict);
+        if (verdict.alerts) group_add(&groups, c->table.entries[i], &verdict);
+        ret->sites_unknown |= is_new_leader(c) && is_unconfirmed(c->table.entries[i]);
+    }
+    const size_t share = groups.count ? SITE_ALARMS_MAX / groups.count : 0;
+    for (size_t i = 0; i < groups.count; i++)
+        group_alarms_add(&groups.items[i], share > GROUP_SITES_MAX ? GROUP_SITES_MAX + 1 : share, circumstances, ret);
+}
+
+void acme_client_alarms_add(const struct state *state, struct alarms *ret) {
+    const struct service *proxy = state_acme_account(state) ? state_cluster_proxy(state) : NULL;
+    if (!proxy || spec_proxy_delivery(state_version(state, proxy->version)->parsed) != PROXY_GETS_CERTIFICATES ||
+        acme_client_is_installed())
+        return;
+    alarms_add(ret, "ACME_CLIENT_MISSING", 0, "install the package " ACME_PROGRAM " on that host",
+               ACME_PROGRAM " is not installed, so this master cannot order or renew certificates while it leads");
+    alarms_last_only_warns(ret);
+}

@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/sites/delivery.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/whole_file.h"
+#include "net/address.h"
+#include "scheduler/sites/probes.h"
+#include "scheduler/sites/sealed_values.h"
+#include "scheduler/state/networks.h"
+#include "wire/json_write.h"
+
+#define CERTIFICATES_PER_TICK 250
+#define BYTES_PER_TICK        (2 << 20)
+#define KEYS_ARRIVAL_MS       60000 /* a new leader may still be receiving the keys of secrets */
+
+/* The limit protects the masters, which the internet reaches through this router. */
+#define CHALLENGE_ROUTE                                                                                                \
+    "\"http\":{\"routers\":{\"conclave-acme\":{\"entryPoints\":[\"web\",\"websecure\"],"                               \
+    "\"rule\":\"Method(`GET`) && PathRegexp(`^" ACME_CHALLENGE_PATH "/[A-Za-z0-9_-]+$`)\","                            \
+    "\"priority\":\"4611686018427387904\",\"middlewares\":[\"conclave-acme\"],\"service\":\"conclave-acme\"}},"        \
+    "\"middlewares\":{\"conclave-acme\":{\"inFlightReq\":{\"amount\":\"200\","                                         \
+    "\"sourceCriterion\":{\"ipStrategy\":{\"depth\":\"0\"}}}}},"                                                       \
+    "\"services\":{\"conclave-acme\":{\"loadBalancer\":{\"passHostHeader\":\"false\","                                 \
+    "\"serversTransport\":\"conclave-acme\",\"servers\":[{\"url\":\"%s://masters.conclave.internal:%u\"}]}}},"         \
+    "\"serversTransports\":{\"conclave-acme\":{\"forwardingTimeouts\":{\"dialTimeout\":\"2s\","                        \
+    "\"responseHeaderTimeout\":\"5s\",\"idleConnTimeout\":\"1s\"}"
+
+static void text_discard(struct buf *text) {
+    if (text->len) explicit_bzero(text->data, text->len);
+    buf_done(text);
+    buf_init(text, PROXY_FILE_BYTES_MAX);
+}
+
+void site_delivery_set_routes(struct site_delivery *d, const uint8_t *routes, size_t len) {
+    struct proxy_part *part = &d->parts[PROXY_FILE_ROUTES];
+    buf_done(&part->text);
+    buf_init(&part->text, PROXY_FILE_BYTES_MAX);
+    part->digest = len && buf_append(&part->text, routes, len) == 0 ? proxy_file_digest(&part->text) : 0;
+}
+
+/* ---- the certificates ---- */
+
+/* Keeps the previous text if the file cannot be read now. */
+static void ca_reload(struct site_delivery *d, const char *path) {
+    char *text = path ? malloc(TLS_FILE_BYTES_MAX) : NULL;
+    if (text && whole_file_read(path, text, TLS_FILE_BYTES_MAX, NULL) == 0) {
+        free(d->ca);
+        d->ca = text;
+        for (char *at = text; (at = strchr(at, '{'));) /* in a comment, which Traefik would take for a template */
+            *at = ' ';
+    } else {
+        free(text);
+    }
+}
+
+static bool lacks_keys(const struct leader *lead) {
+    for (const struct certificate *r = NULL; (r = certificate_after(lead->state, r));)
+        if (r->chain.len && !keys_find(keyring_keys(lead->keyring), r->key_id)) return true;
+    return false;
+}
+
+void site_delivery_follow(struct site_delivery *d, const struct site_context *c) {
+    uint64_t sum = c->delivery;
+    if (c->delivery == PROXY_GETS_CERTIFICATES) {
+        ca_reload(d, c->lead->config->tls.ca);
+        if (d->ca) sum += hash64_of(d->ca, strlen(d->ca));
+        for (uint64_t number = 0; (number = bits_next(&c->table.served, number));) {
+            const struct certificate *r = state_certificate_numbered(c->lead->state, number);
+            sum += hash64_of(r->sealed.data, r->sealed.len);
+        }
+    }
+    /* The proxies keep what they have, because a file without some certificates would break working sites. */
+    bool must_wait = leader_current_for_ms(c->lead) < KEYS_ARRIVAL_MS && lacks_keys(c->lead);
+    d->wanted = must_wait ? 0 : sum << 1 | 1;
+}
+
+static void assembly_begin(struct site_delivery *d, const struct site_context *c) {
+    struct address own = {0};
+    text_discard(&d->next);
+    d->next_fingerprint = d->wanted;
+    d->next_number = d->next_count = 0;
+    (void)buf_append_byte(&d->next, '{');
+    if (c->delivery != PROXY_GETS_CERTIFICATES) return;
+    (void)address_parse(c->lead->config->http_advertise, 0, 0, &own, NULL);
+    (void)buf_printf(&d->next, CHALLENGE_ROUTE, d->ca ? "https" : "http", (unsigned)own.port);
+    if (d->ca) {
+        (void)buf_append_str(&d->next, ",\"rootCAs\":[");
+        (void)json_append_string(&d->next, d->ca, strlen(d->ca));
+        (void)buf_append_byte(&d->next, ']');
+    }
+    (void)buf_append_str(&d->next, "}}}");
+}
+
+static void certificate_append(struct site_delivery *d, const struct leader *lead, const struct certificate *r) {
+    struct arena arena;
+    arena_init(&arena, SITES_ARENA_BYTES);
+    const ProtobufCBinaryData key =
+        value_open(lead->keyring, (struct value_label){SEALED_SITE_KEY, r->name}, r->key_id, r->sealed, &arena);
+    if (key.data) {
+        (void)buf_printf(&d->next, "%s\n{\"certFile\":", d->next_count++ ? "," : ",\"tls\":{\"certificates\":[");
+        (void)json_append_string(&d->next, (const char *)r->chain.data, r->chain.len);
+        (void)buf_append_str(&d->next, ",\"keyFile\":");
+        (void)json_append_string(&d->next, (const char *)key.data, key.len);
+        (void)buf_append_byte(&d->next, '}');
+    }
+    value_erase(key);
+    arena_done(&arena);
+}
+
+/* Returns true when all certificates are there. If they change in the meantime, another assembly follows. */
+static bool assembly_continue(struct site_delivery *d, const struct site_context *c) {
+    for (size_t i = 0; i < CERTIFICATES_PER_TICK; i++) {
+        d->next_number = c->delivery == PROXY_GETS_CERTIFICATES ? bits_next(&c->table.served, d->next_number) : 0;
+        if (!d->next_number) return true;
+        const struct certificate *r = state_certificate_numbered(c->lead->state, d->next_number);
+        if (r) certificate_append(d, c->lead, r);
+    }
+    return false;
+}
+
+static void certificates_assemble(struct site_delivery *d, const struct site_context *c) {
+    struct proxy_part *part = &d->parts[PROXY_FILE_CERTIFICATES];
+    if (!d->next_fingerprint && d->wanted && d->wanted != d->assembled) assembly_begin(d, c);
+    if (!d->next_fingerprint || !assembly_continue(d, c)) return;
+    if (buf_append_str(&d->next, d->next_count ? "]}}\n" : "}\n") == 0 && !d->next.failed) {
+        text_discard(&part->text);
+        *part = (struct proxy_part){d->next, proxy_file_digest(&d->next)};
+        buf_init(&d->next, PROXY_FILE_BYTES_MAX);
+    }
+    d->assembled = d->next_fingerprint == d->wanted ? d->wanted : 0;
+    d->next_fingerprint = 0;
+}
+
+/* ---- sending ---- */
+
+/* While the proxy changes its kind, the copies of the other kind keep the file that they have. */
+static void copy_serve(const struct site_delivery *d, const struct site_context *c, uint64_t task, int64_t *budget) {
+    const struct task *copy = state_task(c->lead->state, task);
+    const struct version *version = copy ? copy_version(c->lead->state, copy) : NULL;
+    if (version && spec_proxy_delivery(version->parsed) == c->delivery)
+        agents_send_proxy_file(c->parts->agents, copy->agent, d->parts, budget);
+}
+
+void site_delivery_tick(struct site_delivery *d, const struct site_context *c) {
+    const struct service *proxy = context_proxy(c);
+    int64_t budget = BYTES_PER_TICK;
+    if (!proxy || c->delivery == PROXY_POLLS) return;
+    certificates_assemble(d, c);
+    for (const struct slot *slot = NULL; (slot = service_slot_after(proxy, slot));) {
+        copy_serve(d, c, slot->task, &budget);
+        copy_serve(d, c, slot->old_task, &budget);
+    }
+}
+
+void site_delivery_clear(struct site_delivery *d) {
+    for (size_t i = 0; i < PROXY_FILE_PARTS; i++)
+        text_discard(&d->parts[i].text);
+    text_discard(&d->next);
+    free(d->ca);
+    *d = (struct site_delivery){0};
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Assembles the proxy's file, and sends it to the agents that run a copy of the proxy according to the state. Private
+ * keys leave the masters only here. */
+#ifndef CONCLAVE_SCHEDULER_SITES_DELIVERY_H
+#define CONCLAVE_SCHEDULER_SITES_DELIVERY_H
+
+#include "scheduler/agents/proxy_frames.h"
+#include "scheduler/sites/context.h"
+
+struct site_delivery { /* private; begins as all zeros */
+    struct proxy_part parts[PROXY_FILE_PARTS];
+    uint64_t wanted, assembled; /* fingerprints of the certificates part; 0: it is not known */
+    struct buf next;            /* that part while it is assembled, over several ticks */
+    uint64_t next_fingerprint, next_number;
+    size_t next_count;
+    char *ca; /* of the cluster, or NULL */
+};
+
+void site_delivery_set_routes(struct site_delivery *d, const uint8_t *routes, size_t len);
+/* Call it after site_table_choose. */
+void site_delivery_follow(struct site_delivery *d, const struct site_context *c);
+void site_delivery_tick(struct site_delivery *d, const struct site_context *c);
+void site_delivery_clear(struct site_delivery *d);
+
+#endif

@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/sites/sites.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "scheduler/node/keyring.h"
+#include "scheduler/reader/answer.h"
+#include "scheduler/reader/proxy/profile.h"
+#include "scheduler/reader/reader.h"
+#include "scheduler/sites/alarms.h"
+#include "scheduler/sites/checks.h"
+#include "scheduler/sites/delivery.h"
+#include "scheduler/sites/orders.h"
+#include "services/spec/proxy_labels.h"
+#include "wire/protobuf.h"
+
+#define SURVEY_MS        100  /* between two passes over the services */
+#define SERVICES_PER_MS  20   /* which lengthen that pause */
+#define REPLAN_MS        5000 /* after any change, for those that the fingerprint misses */
+#define CHOICE_MS        5000 /* because certificates expire, and keys arrive */
+#define PLAN_ARENA_BYTES (2 * (size_t)PROXY_FILE_BYTES_MAX)
+
+struct sites {
+    struct site_context context;
+    struct site_checks checks;
+    struct site_orders orders;
+    struct site_delivery delivery;
+
+    bool is_planned;
+    struct arena plan_arena;
+    const Conclave__SiteWork__Plan *plan; /* NULL without a proxy */
+    struct reader_request *request;       /* under way, or NULL */
+    uint64_t fingerprint, planned_index, replan_ms;
+    uint64_t surveyed_index, survey_ms;
+    uint64_t certificate_revision, choice_ms;
+};
+
+/* ---- the table ---- */
+
+static bool has_key(const void *ring, const uint8_t key_id[16]) {
+    return keys_find(keyring_keys(ring), key_id) != NULL;
+}
+
+static void table_update(struct sites *s) {
+    struct site_context *c = &s->context;
+    const struct state *state = c->lead->state;
+    const struct service *proxy = context_proxy(c);
+    site_table_fill(&c->table, s->plan, state, proxy ? state_version(state, proxy->version)->created_wall_ms : 0);
+    site_table_choose(&c->table, state, (struct key_check){has_key, c->lead->keyring}, clock_wall_ms());
+    site_delivery_follow(&s->delivery, c);
+    s->certificate_revision = state_certificate_revision(state);
+    s->choice_ms = clock_mono_ms() + CHOICE_MS;
+}
+
+/* ---- the plan ---- */
+
+static void plan_take(struct sites *s, const uint8_t *data, size_t len) {
+    struct arena before = s->plan_arena;
+    arena_init(&s->plan_arena, PLAN_ARENA_BYTES);
+    s->plan = len ? protobuf_load(&conclave__site_work__plan__descriptor, data, len, &s->plan_arena) : NULL;
+    /* Without the plan, the table would be empty, and the proxies would lose their certificates. */
+    s->is_planned = s->plan || !len;
+    if (!s->is_planned) s->fingerprint = 0;
+    site_delivery_set_routes(&s->delivery, s->plan ? s->plan->file.data : NULL, s->plan ? s->plan->file.len : 0);
+    table_update(s);
+    arena_done(&before);
+}
+
+static void on_answer(void *ctx, int rc, const char *why, struct reader_answer *answer) {
+    struct sites *s = ctx;
+    (void)why;
+    s->request = NULL;
+    if (rc) {
+        s->fingerprint = s->surveyed_index = 0;
+        return;
+    }
+    plan_take(s, answer->data, answer->len);
+    reader_answer_release(answer);
+}
+
+static void plan_ask(struct sites *s) {
+    static const struct question q = {.kind = QUESTION_PROXY, .encoding = ENCODING_JSON, .limit = UINT64_MAX};
+    static const struct soft no_soft;
+    const struct state *state = s->context.lead->state;
+    struct buf answer;
+    if (s->context.proxy && !question_is_short(&q, state)) {
+        s->request = reader_ask(s->context.parts->reader, &q, on_answer, s);
+        if (!s->request) s->fingerprint = s->surveyed_index = 0;
+        return;
+    }
+    buf_init(&answer, PROXY_FILE_BYTES_MAX);
+    if (s->context.proxy) answer_write(&q, &(struct view){.state = state, .soft = &no_soft}, &answer);
+    if (!answer.failed) plan_take(s, answer.data, answer.len);
+    buf_done(&answer);
+}
+
+/* Sums up what routes usually depend on, so that a busy cluster does not derive them again at every command. */
+static uint64_t services_fingerprint(const struct state *state) {
+    uint64_t sum = 0;
+    for (const struct service *v = NULL; (v = state_service_next(state, v ? v->number : 0));) {
+        const uint64_t facts[] = {v->number, v->version, v->phase, v->stopped, v->removed, v->counts.ready > 0};
+        if (!v->job) sum += hash64_of(facts, sizeof facts);
+    }
+    return sum | 1;
+}
+
+/* What was made for one kind of proxy must not reach another. */
+static void proxy_follow(struct sites *s) {
+    struct site_context *c = &s->context;
+    const struct service *proxy = state_cluster_proxy(c->lead->state);
+    const enum proxy_delivery delivery =
+        proxy ? spec_proxy_delivery(state_version(c->lead->state, proxy->version)->parsed) : PROXY_POLLS;
+    if (delivery != c->delivery) {
+        site_delivery_clear(&s->delivery);
+        s->is_planned = false;
+    }
+    if (c->proxy != (proxy ? proxy->number : 0) || delivery != c->delivery) s->fingerprint = 0;
+    c->proxy = proxy ? proxy->number : 0;
+    c->delivery = delivery;
+    proxy_hosts_refresh(c);
+}
+
+static void survey(struct sites *s, uint64_t now_ms) {
+    const struct state *state = s->context.lead->state;
+    const uint64_t index = state_applied_index(state);
+    const bool is_overdue = s->context.proxy && index != s->planned_index && now_ms >= s->replan_ms;
+    if (s->request || now_ms < s->survey_ms || (index == s->surveyed_index && !is_overdue)) return;
+    s->surveyed_index = index;
+    s->survey_ms = now_ms + SURVEY_MS + state_service_count(state) / SERVICES_PER_MS;
+    proxy_follow(s);
+    const uint64_t fingerprint = s->context.proxy ? services_fingerprint(state) : 1;
+    if (fingerprint == s->fingerprint && !is_overdue) return;
+    s->fingerprint = fingerprint;
+    s->planned_index = index;
+    s->replan_ms = now_ms + REPLAN_MS;
+    plan_ask(s);
+}
+
+void sites_tick(struct sites *s, uint64_t now_ms) {
+    struct site_context *c = &s->context;
+    survey(s, now_ms);
+    if (!s->is_planned) return;
+    if (s->certificate_revision != state_certificate_revision(c->lead->state) || now_ms >= s->choice_ms)
+        table_update(s);
+    site_delivery_tick(&s->delivery, c);
+    site_checks_tick(&s->checks, c, now_ms);
+    site_orders_tick(&s->orders, c, now_ms);
+}
+
+/* ---- readers ---- */
+
+const struct site_context *sites_context(const struct sites *s) {
+    return s && s->is_planned ? &s->context : NULL;
+}
+
+struct site_circumstances sites_circumstances(const struct sites *s) {
+    const struct service *proxy = context_proxy(&s->context);
+    return (struct site_circumstances){.state = s->context.lead->state,
+                                       .delivery = s->context.delivery,
+                                       .proxy = proxy ? proxy->name : "the proxy",
+                                       .proxy_serves = proxy && !proxy->stopped && proxy->counts.ready > 0,
+                                       .authority_error = *s->orders.authority_error ? s->orders.authority_error : NULL,
+                                       .now_wall_ms = clock_wall_ms()};
+}
+
+void sites_alarms(const struct sites *s, struct alarms *ret) {
+    if (!s) return;
+    const struct site_circumstances circumstances = sites_circumstances(s);
+    if (s->is_planned) site_alarms_add(&s->context, &circumstances, ret);
+    ret->sites_unknown |= !s->is_planned;
+}
+
+/* ---- life cycle ---- */
+
+struct sites *sites_new(struct master_parts *parts) {
+    struct sites *s = calloc(1, sizeof *s);
+    CHECK(s);
+    s->context = (struct site_context){.parts = parts, .lead = parts->lead};
+    return s;
+}
+
+void sites_term_ended(struct sites *s) {
+    struct master_parts *parts = s->context.parts;
+    if (s->request) reader_forget(s->request);
+    site_checks_clear(&s->checks);
+    site_orders_clear(&s->orders);
+    site_delivery_clear(&s->delivery);
+    site_table_done(&s->context.table);
+    free(s->context.hosts);
+    arena_done(&s->plan_arena);
+    memset(s, 0, sizeof *s);
+    s->context = (struct site_context){.parts = parts, .lead = parts->lead};
+}
+
+void sites_free(struct sites *s) {
+    if (!s) return;
+    sites_term_ended(s);
+    free(s);
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * The directory scheduler/sites looks after the sites of the cluster's proxy while this master leads.
+ * docs/internals/DESIGN-SITES.md gives the reasons.
+ *
+ *   state --reader--> plan --> table --> delivery --> agents --> Traefik
+ *                               ^  |--> orders --> worker (uacme) --> log
+ *                               |  '--> verdict --> API, alarms
+ *                            checks <-- worker (probes) */
+#ifndef CONCLAVE_SCHEDULER_SITES_SITES_H
+#define CONCLAVE_SCHEDULER_SITES_SITES_H
+
+#include "base/alarms.h"
+#include "scheduler/sites/context.h"
+#include "scheduler/sites/verdict.h"
+
+struct sites *sites_new(struct master_parts *parts); /* never NULL; `parts` must have its agents and its reader */
+void sites_free(struct sites *s);
+void sites_term_ended(struct sites *s);
+void sites_tick(struct sites *s, uint64_t now_ms); /* only on a current leader */
+
+/* Returns NULL unless this master leads and has read the routes. It is borrowed for this turn of the loop. */
+const struct site_context *sites_context(const struct sites *s);
+struct site_circumstances sites_circumstances(const struct sites *s);
+void sites_alarms(const struct sites *s, struct alarms *ret);
+
+#endif
