@@ -33,7 +33,8 @@ def _get(
 class Pebble:
     """It serves at `directory` with `certificate`, which it has signed itself."""
 
-    def __init__(self, where: pathlib.Path, address: str):
+    def __init__(self, where: pathlib.Path, address: str, lifetime_s: int = 0):
+        self.lifetime_s = lifetime_s
         self.where, self.address, self.directory = where, address, f"https://{address}:{ACME_PORT}/dir"
         self.certificate, self.key = where / "acme.pem", where / "acme.key"
 
@@ -45,6 +46,7 @@ class Pebble:
             "listenAddress": f"{self.address}:{ACME_PORT}",
             "managementListenAddress": f"{self.address}:{MANAGEMENT_PORT}",
             "httpPort": 80,
+            "certificateValidityPeriod": self.lifetime_s,
             "certificate": str(self.certificate),
             "privateKey": str(self.key),
         }

@@ -113,7 +113,7 @@ enum outcome_code apply_certificate_set(struct apply *a, const Conclave__Log__Ce
     if (!c->has_ordered && supply_check(a, c) != OUTCOME_OK) return OUTCOME_REFUSED;
     struct certificate *record = certificate_change(a->state, c->name);
     /* A new hook keeps the certificate, which serves until the hook has worked. */
-    if (!c->dns_hook) chain_store(a, record, c);
+    if (!c->dns_hook || !record->chain.len) chain_store(a, record, c);
     if (c->dns_hook || c->source != CERTIFICATE_WILDCARD)
         value_store(record->hook_key_id, &record->sealed_hook, c->dns_hook);
     text_set(&record->role, c->role);

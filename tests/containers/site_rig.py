@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A cluster with the real Traefik on every host, uacme, and Pebble in the place of Let's Encrypt."""
+
+import contextlib
+import http.client
+import pathlib
+import re
+import socket
+import ssl
+from collections.abc import Iterator
+
+from images import entry, tool
+from pebble import Pebble
+from run_cli import TOP
+from testbed import Namespaces, Testbed, isolate
+from testbed.backend import PATIENCE
+from testbed.busybox import busybox_image
+from testbed.namespaces import OUTSIDE
+from traefik_program import program
+
+PROXY = "proxy-traefik"
+# It keeps connections open, names its copy and the visitor, and exits at once on SIGTERM.
+ANSWER = """
+while read -r line; do
+  case $$line in X-Forwarded-For:*) visitor=$${line#* } ;; esac
+  [ $${#line} -gt 1 ] && continue
+  sleep 0.05
+  body="$$MESOS_TASK_ID $$V $$visitor"
+  printf 'HTTP/1.1 200 OK\\r\\nContent-Length: %s\\r\\n\\r\\n%s' $${#body} "$$body"
+done
+"""
+
+
+def site_stack(labels: dict[str, str], copies: int = 1, value: str = "1") -> dict:
+    """A stack with the service `web`. The labels are relative to traefik.http.routers."""
+    web = {
+        "image": "IMAGE",
+        "command": "nc -ll -p 8000 -e sh /answer",
+        "configs": [{"source": "answer", "target": "/answer"}],
+        "environment": {"V": value},
+        "expose": [8000],
+        "healthcheck": {"x-tcp": True, "interval": "1s", "start_interval": "200ms", "start_period": "1m"},
+        "stop_signal": "SIGKILL",
+        "labels": {key if key.startswith("traefik.") else f"traefik.http.routers.{key}": labels[key] for key in labels},
+        "x-drain": "2s",
+        "deploy": {"replicas": copies, "update_config": {"monitor": "0s"}},
+    }
+    return {"services": {"web": web}, "configs": {"answer": {"content": ANSWER}}}
+
+
+def connect(host: str, name: str) -> http.client.HTTPConnection:
+    """The certificate is not verified."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    connection = http.client.HTTPConnection(name)
+    connection.sock = context.wrap_socket(socket.create_connection((host, 443), PATIENCE), server_hostname=name)
+    return connection
+
+
+def ask(connection: http.client.HTTPConnection, method: str = "GET", path: str = "/") -> tuple[int, str]:
+    connection.request(method, path)
+    response = connection.getresponse()
+    return response.status, response.read().decode()
+
+
+def visit(host: str, name: str, path: str = "/") -> tuple[int, str]:
+    with contextlib.closing(connect(host, name)) as connection:
+        return ask(connection, path=path)
+
+
+class Sites(Testbed):
+    pebble: Pebble
+
+    def proxy_up(self, image: str) -> None:
+        self.api("PUT", "acme", {"server": self.pebble.directory, "ca": self.pebble.certificate.read_text()}, status=200)
+        self.up("proxy", (TOP / "examples/proxy/every-host.yaml").read_text().replace("traefik:v3.8", image))
+
+    def site(self, name: str) -> dict:
+        return self.until(f"the site {name}", lambda: [s for s in self.get("sites")["sites"] if s["name"] == name])[0]
+
+    def problem(self, name: str, code: str) -> dict:
+        def found() -> dict | None:
+            problem = self.site(name).get("problem", {})
+            return problem if problem.get("code") == code else None
+
+        return self.until(f"{code} for {name}", found, pause=0.3)
+
+    def hosts_of_proxy(self) -> list[str]:
+        return [str(agent.host) for agent in self.agents]
+
+
+@contextlib.contextmanager
+def sites(name: str, masters: int = 1, agents: int = 2, lifetime_s: int = 0) -> Iterator[Sites]:
+    traefik = program().read_bytes()
+    where = isolate(name)
+    files = {path[1:]: pathlib.Path(path).read_bytes() for path in re.findall(r"(/\S+) \(0x", tool("ldd", "/bin/sh"))}
+    (where / "traefik").mkdir()
+    image = busybox_image(where / "traefik", entry("bin/traefik", traefik), *(entry(*file) for file in files.items()))
+    flags = "--host-paths", str(where)
+    bed = Sites(where / "c", masters, agents, agent_flags=flags, tls=True, images=True, hosts=Namespaces)
+    with Pebble(where, OUTSIDE, lifetime_s) as bed.pebble, bed:
+        bed.proxy_up(image)
+        try:
+            yield bed
+        finally:
+            print(bed.cli("logs", PROXY, status=None).stdout[-6000:])

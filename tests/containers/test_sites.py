@@ -1,0 +1,156 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Sites behind the proxy on every host, with the real Traefik, uacme and Pebble."""
+
+import base64
+import collections
+import concurrent.futures
+import contextlib
+import http.server
+import json
+import pathlib
+import threading
+
+import pytest
+from images import tool
+from marks import needs_root
+from site_rig import PROXY, ask, connect, site_stack, sites, visit
+from testbed.namespaces import OUTSIDE
+
+pytestmark = needs_root
+NAMES = "shop", "tls", "resolver", "https", "plain", "braces", "private", "late"
+LABELS = {
+    "shop.rule": "Host(`shop.test`)",
+    "shop.entrypoints": "websecure",
+    "tls.rule": "Host(`tls.test`)",
+    "tls.tls": "true",
+    "resolver.rule": "Host(`resolver.test`)",
+    "resolver.tls.certresolver": "letsencrypt",
+    "https.rule": "Host(`https.test`)",
+    "https.entrypoints": "https",
+    "plain.rule": "Host(`plain.test`)",
+    "plain.entrypoints": "web",
+    "private.rule": "Host(`private.test`)",
+    "private.entrypoints": "internal",
+    "late.rule": "Host(`late.test`)",
+    "braces.rule": "Host(`braces.test`) && !Path(`/{{x`)",
+    "braces.middlewares": "stamp",
+    "traefik.http.middlewares.stamp.headers.customResponseHeaders.X-Text": '{{ env "PATH" }}',
+}
+
+
+class OldServer(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_error(404)
+
+    def log_message(self, *_):
+        pass
+
+
+def point(bed, late: str) -> None:
+    host = bed.hosts_of_proxy()[0]
+    bed.pebble.names_point({f"{name}.test": host for name in NAMES} | {"late.test": late})
+
+
+@pytest.fixture(scope="module")
+def bed():
+    with sites("test_sites") as made, http.server.ThreadingHTTPServer((OUTSIDE, 80), OldServer) as old:
+        threading.Thread(target=old.serve_forever, args=(0.05,), daemon=True).start()
+        point(made, late=OUTSIDE)
+        made.up("shop", site_stack(LABELS, copies=2))
+        yield made
+        old.shutdown()
+
+
+@pytest.mark.parametrize("name", ["shop", "tls", "resolver", "https", "plain", "braces"])
+def test_a_site_has_a_certificate_and_sees_its_visitor_on_every_host(bed, name):
+    for host in bed.hosts_of_proxy():
+        assert bed.pebble.visit(host, f"{name}.test", "/")[1].split()[2] == OUTSIDE
+
+
+def test_a_label_stays_text(bed):
+    with contextlib.closing(connect(bed.hosts_of_proxy()[0], "braces.test")) as connection:
+        connection.request("GET", "/")
+        assert connection.getresponse().headers["X-Text"] == '{{ env "PATH" }}'
+
+
+def test_an_unknown_entry_point_is_a_problem_and_stays_private(bed):
+    assert "'internal'" in bed.problem("private.test", "SITE_NO_ROUTE")["text"]
+    assert visit(bed.hosts_of_proxy()[0], "private.test")[0] == 404
+
+
+def test_a_name_gets_its_certificate_when_its_record_changes(bed):
+    assert OUTSIDE in bed.problem("late.test", "SITE_NO_CERTIFICATE")["text"]
+    assert "late.test" in bed.text("status")
+    assert "late.test" not in bed.pebble.log()
+    point(bed, late=bed.hosts_of_proxy()[1])
+    bed.pebble.visit(bed.hosts_of_proxy()[0], "late.test", "/")
+    assert "problem" not in bed.site("late.test")
+
+
+def test_an_alias_does_not_displace_a_working_router(bed):
+    labels = {"a.rule": "Host(`shop.test`) && PathPrefix(`/api`)", "a.entrypoints": "https", "b.rule": "Host(`b.test`)"}
+    bed.up("other", site_stack(labels))
+    host = bed.hosts_of_proxy()[0]
+    bed.until("the new stack's routes", lambda: visit(host, "b.test")[0] == 200)
+    assert visit(host, "shop.test", "/api")[1].startswith("shop-web.")
+
+
+def test_requests_on_open_connections_are_balanced_and_survive_an_update(bed):
+    updated = threading.Event()
+
+    def client(host: str) -> list[tuple[int, str]]:
+        with contextlib.closing(connect(host, "shop.test")) as connection:
+            responses = [ask(connection, "POST") for _ in range(20)]
+            while not updated.is_set():
+                responses.append(ask(connection, "POST"))
+            return [*responses, ask(connection, "POST")]
+
+    with contextlib.closing(connect(bed.hosts_of_proxy()[0], "shop.test")) as connection:
+        shares = collections.Counter(ask(connection)[1].split()[0] for _ in range(20))
+    assert len(shares) == 2 and min(shares.values()) >= 8
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        clients = [pool.submit(client, host) for host in bed.hosts_of_proxy() * 2]
+        try:
+            bed.up("shop", site_stack(LABELS, copies=2, value="2"))
+        finally:
+            updated.set()
+    for responses in (one.result() for one in clients):
+        assert {status for status, _ in responses} == {200}
+        assert responses[-1][1].split()[1] == "2"
+
+
+def test_a_wildcard_is_ordered_through_its_hook(bed):
+    hook = "#!/bin/sh\necho \"no zone for $2\" >&2\nexit 1\n"
+    body = {"dns_hook": base64.b64encode(hook.encode()).decode()}
+    bed.api("PUT", "sites/*.wild.test/certificate", body, status=200)
+    assert "no zone for _acme-challenge.wild.test." in bed.problem("*.wild.test", "SITE_NO_CERTIFICATE")["next"]
+
+
+def test_private_keys_are_only_in_memory_and_only_for_the_proxy(bed):
+    assert "PRIVATE KEY" in bed.shell(PROXY, "cat /run/conclave-proxy/certificates.yml").stdout
+    bed.user("tenant", "view", "run *")
+    assert "PRIVATE KEY" not in bed.shell(PROXY, "cat /run/conclave-proxy/*", user="tenant", status=None).stdout
+    line = json.loads(bed.shell(PROXY, "cat /run/conclave-proxy/certificates.yml").stdout)["tls"]["certificates"][0]
+    secret = line["keyFile"].splitlines()[2].encode()
+    for path in bed.where.rglob("*"):
+        assert not path.is_file() or path.stat().st_size > 1 << 26 or secret not in path.read_bytes(), path
+
+
+def test_a_proxy_restarts_with_its_routes_and_certificates_without_a_master(bed):
+    serial = bed.pebble.visit(bed.hosts_of_proxy()[0], "shop.test", "/")[0]
+    bed.masters[0].kill()
+    proxies = [pid for pid in tool("pgrep", "-x", "traefik").split() if own_proxy(pid)]
+    assert len(proxies) == 2
+    tool("kill", "-KILL", *proxies)
+    bed.until("the end of the proxies", lambda: not any(pathlib.Path("/proc", pid).exists() for pid in proxies))
+    for host in bed.hosts_of_proxy():
+        assert bed.pebble.visit(host, "shop.test", "/")[0] == serial
+
+
+def own_proxy(pid: str) -> bool:
+    """The proxies of other tests have other directories on other file systems."""
+    own = {(path.stat().st_dev, path.stat().st_ino) for path in pathlib.Path("/run/conclave-proxies").glob("*/mounted")}
+    with contextlib.suppress(OSError):
+        mounted = pathlib.Path(f"/proc/{pid}/root/run/conclave-proxy").stat()
+        return (mounted.st_dev, mounted.st_ino) in own
+    return False
