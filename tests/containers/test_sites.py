@@ -119,7 +119,7 @@ def test_requests_on_open_connections_are_balanced_and_survive_an_update(bed):
         assert responses[-1][1].split()[1] == "2"
 
 
-def test_a_wildcard_is_ordered_through_its_hook(bed):
+def test_a_wildcard_reports_the_error_of_its_hook(bed):
     hook = "#!/bin/sh\necho \"no zone for $2\" >&2\nexit 1\n"
     body = {"dns_hook": base64.b64encode(hook.encode()).decode()}
     bed.api("PUT", "sites/*.wild.test/certificate", body, status=200)
@@ -127,6 +127,8 @@ def test_a_wildcard_is_ordered_through_its_hook(bed):
 
 
 def test_private_keys_are_only_in_memory_and_only_for_the_proxy(bed):
+    bed.pebble.visit(bed.hosts_of_proxy()[0], "shop.test", "/")
+    bed.pebble.visit(bed.hosts_of_proxy()[1], "shop.test", "/")
     assert "PRIVATE KEY" in bed.shell(PROXY, "cat /run/conclave-proxy/certificates.yml").stdout
     bed.user("tenant", "view", "run *")
     assert "PRIVATE KEY" not in bed.shell(PROXY, "cat /run/conclave-proxy/*", user="tenant", status=None).stdout

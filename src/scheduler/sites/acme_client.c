@@ -25,6 +25,7 @@
 
 #define OUTPUT_BYTES_MAX (1u << 20)
 #define BUNDLE_BYTES_MAX (4u << 20)
+#define DETAIL_KEY "\"detail\": \"" /* of an ACME error, as uacme prints it */
 #define HOOK_FAILED      "the DNS hook failed: "
 
 typedef Conclave__SiteWork__Issue Issue;
@@ -146,23 +147,25 @@ static const char *output_of(const struct client *c) {
     return (const char *)c->output.data;
 }
 
-/* The account is registered when the authority does not know it, so a change of the authority needs no other step. */
-static int certificate_fetch(struct client *c) {
-    int rc = uacme_run(c, "issue", "site.csr");
-    if (rc != ERR_INVALID || !strstr(output_of(c), "no account associated with")) return rc;
-    rc = uacme_run(c, "new", *c->order->email ? c->order->email : NULL);
-    if (rc && (rc != ERR_INVALID || !strstr(output_of(c), "already exists"))) return rc;
-    return uacme_run(c, "issue", "site.csr");
-}
-
-/* ---- results ---- */
-
 static const char *last_of(const char *text, const char *word) {
     const char *last = NULL;
     for (const char *at = text; (at = strstr(at, word)); at++)
         last = at;
     return last;
 }
+
+/* The account is registered when the authority does not know it, so a change of the authority needs no other step. */
+static int certificate_fetch(struct client *c) {
+    int rc = uacme_run(c, "issue", "site.csr");
+    if (rc != ERR_INVALID || !strstr(output_of(c), "no account associated with")) return rc;
+    rc = uacme_run(c, "new", *c->order->email ? c->order->email : NULL);
+    /* uacme also fails if a concurrent order has registered the account, but then without an error of the server. */
+    const char *creation = last_of(output_of(c), "creating new account");
+    if (rc && (rc != ERR_INVALID || (creation && strstr(creation, DETAIL_KEY)))) return rc;
+    return uacme_run(c, "issue", "site.csr");
+}
+
+/* ---- results ---- */
 
 static void failure_set(Issue *issue, Conclave__SiteWork__Issue__Failure failure, const char *prefix, const char *line,
                         struct arena *arena) {
@@ -178,8 +181,7 @@ static void failure_set(Issue *issue, Conclave__SiteWork__Issue__Failure failure
 }
 
 void acme_client_explain(const char *output, struct arena *arena, Issue *ret) {
-    static const char detail_key[] = "\"detail\": \"";
-    const char *hook = last_of(output, HOOK_FAILED), *detail = last_of(output, detail_key);
+    const char *hook = last_of(output, HOOK_FAILED), *detail = last_of(output, DETAIL_KEY);
     const char *transfer = last_of(output, "\n" ACME_PROGRAM ": curl_"),
                *line = last_of(output, "\n" ACME_PROGRAM ": ");
     const char *reason = transfer ? strstr(transfer, "failed: ") : NULL;
@@ -188,7 +190,7 @@ void acme_client_explain(const char *output, struct arena *arena, Issue *ret) {
         failure_set(ret, ACME_FAILURE(REJECTED), "", hook, arena);
     else if (detail)
         failure_set(ret, has_ordered ? ACME_FAILURE(REJECTED) : ACME_FAILURE(UNAVAILABLE),
-                    "the certificate authority reports: ", detail + strlen(detail_key), arena);
+                    "the certificate authority reports: ", detail + strlen(DETAIL_KEY), arena);
     else if (reason)
         failure_set(ret, ACME_FAILURE(UNAVAILABLE),
                     "cannot reach the certificate authority: ", reason + strlen("failed: "), arena);
