@@ -130,7 +130,7 @@ def test_private_keys_are_only_in_memory_and_only_for_the_proxy(bed):
     bed.pebble.visit(bed.hosts_of_proxy()[0], "shop.test", "/")
     bed.pebble.visit(bed.hosts_of_proxy()[1], "shop.test", "/")
     assert "PRIVATE KEY" in bed.shell(PROXY, "cat /run/conclave-proxy/certificates.yml").stdout
-    bed.user("tenant", "view", "run *")
+    bed.user("tenant", "view", "run * in images")
     assert "PRIVATE KEY" not in bed.shell(PROXY, "cat /run/conclave-proxy/*", user="tenant", status=None).stdout
     line = json.loads(bed.shell(PROXY, "cat /run/conclave-proxy/certificates.yml").stdout)["tls"]["certificates"][0]
     secret = line["keyFile"].splitlines()[2].encode()

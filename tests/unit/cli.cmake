@@ -9,4 +9,5 @@ conclave_test(test_cli_leader_wait SOURCES test_cli_leader_wait.c LIBS conclave_
 conclave_test(test_cli_shortage SOURCES test_cli_shortage.c LIBS conclave_cli)
 conclave_test(test_log_archive SOURCES test_log_archive.c LIBS conclave_cli)
 conclave_test(test_cli_doctor SOURCES test_cli_doctor.c LIBS conclave_cli)
+conclave_test(test_site_policy SOURCES test_site_policy.c LIBS conclave_state_world conclave_scheduler)
 conclave_test(test_site_plan SOURCES test_site_plan.c LIBS conclave_cli)

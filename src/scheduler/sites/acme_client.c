@@ -25,7 +25,7 @@
 
 #define OUTPUT_BYTES_MAX (1u << 20)
 #define BUNDLE_BYTES_MAX (4u << 20)
-#define DETAIL_KEY "\"detail\": \"" /* of an ACME error, as uacme prints it */
+#define DETAIL_KEY       "\"detail\": \"" /* of an ACME error, as uacme prints it */
 #define HOOK_FAILED      "the DNS hook failed: "
 
 typedef Conclave__SiteWork__Issue Issue;

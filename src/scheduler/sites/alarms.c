@@ -2,13 +2,12 @@
 #include "scheduler/sites/alarms.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "base/hash.h"
 #include "scheduler/reader/proxy/profile.h"
 #include "scheduler/sites/acme_client.h"
+#include "scheduler/state/authors.h"
 
 #define GROUP_SITES_MAX  5  /* that get an alarm of their own; one more alarm counts the others */
 #define SITE_ALARMS_MAX  40 /* leaves room for the other alarms of the cluster */
@@ -20,7 +19,7 @@ struct group { /* the sites of one team with the same problem */
     const char *code;
     const struct site_entry *sites[GROUP_SITES_MAX + 1];
     size_t count;
-    bool outage; /* of any site */
+    bool degrades; /* any of them makes the cluster unhealthy */
 };
 
 struct groups {
@@ -28,14 +27,22 @@ struct groups {
     size_t count;
 };
 
-static void group_add(struct groups *groups, const struct site_entry *site, const struct site_verdict *verdict) {
+/* A user without privileges must not be able to make the cluster unhealthy. */
+static bool degrades_cluster(const struct site_entry *site, const struct site_verdict *verdict,
+                             const struct state *state) {
+    const struct service *service = site->route_count ? state_service(state, site->routes[0]->service_number) : NULL;
+    return verdict->outage && service && service_is_trusted(state, service);
+}
+
+static void group_add(struct groups *groups, const struct site_entry *site, const struct site_verdict *verdict,
+                      const struct state *state) {
     struct group *g = groups->items;
     while (g < groups->items + groups->count && (g->team != site->team || strcmp(g->code, verdict->code) != 0))
         g++;
     if (g == groups->items + SITE_ALARMS_MAX) return;
     if (g == groups->items + groups->count)
         groups->items[groups->count++] = (struct group){site->team, verdict->code, {0}, 0, false};
-    g->outage |= verdict->outage;
+    g->degrades |= degrades_cluster(site, verdict, state);
     /* The oldest sites keep their places, so that a new one does not end the alert of another. */
     size_t place = g->count < GROUP_SITES_MAX + 1 ? g->count : GROUP_SITES_MAX + 1;
     for (; place > 0 && g->sites[place - 1]->since_wall_ms > site->since_wall_ms; place--)
@@ -52,14 +59,14 @@ static void group_alarms_add(const struct group *g, size_t room, const struct si
         site_judge(g->sites[i], circumstances, &v);
         alarms_add(ret, v.code, 0, v.next, "%s", v.text);
         alarms_last_about(ret, hash64_of(g->sites[i]->name, strlen(g->sites[i]->name)) | 1);
-        if (!v.outage) alarms_last_only_warns(ret);
+        if (!degrades_cluster(g->sites[i], &v, circumstances->state)) alarms_last_only_warns(ret);
     }
     if (named == g->count) return;
     site_judge(g->sites[named], circumstances, &v);
     alarms_add(ret, v.code, 0, "list them with conclave site ls", "%.170s; %zu more sites have this problem", v.text,
                g->count - named - 1);
     alarms_last_about(ret, g->team | 1);
-    if (!g->outage) alarms_last_only_warns(ret);
+    if (!g->degrades) alarms_last_only_warns(ret);
 }
 
 static bool is_new_leader(const struct site_context *c) {
@@ -109,7 +116,7 @@ void site_alarms_add(const struct site_context *c, const struct site_circumstanc
     for (size_t i = 0; i < c->table.count; i++) {
         struct site_verdict verdict;
         site_judge(c->table.entries[i], circumstances, &verdict);
-        if (verdict.alerts) group_add(&groups, c->table.entries[i], &verdict);
+        if (verdict.alerts) group_add(&groups, c->table.entries[i], &verdict, circumstances->state);
         ret->sites_unknown |= is_new_leader(c) && is_unconfirmed(c->table.entries[i]);
     }
     const size_t share = groups.count ? SITE_ALARMS_MAX / groups.count : 0;

@@ -22,7 +22,6 @@ bool spec_is_cluster_proxy(const Conclave__Services__Spec *spec);
 /* Whether this is a service of the floating IP stack, and not one that a tenant has given its name. */
 bool spec_is_floating_ip(const Conclave__Services__Spec *spec);
 
-
 enum proxy_delivery {              /* the key x-proxy: what the agents write into the proxy's file */
                       PROXY_POLLS, /* nothing; it fetches its routes from the API */
                       PROXY_GETS_ROUTES,
