@@ -80,3 +80,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B free and will soon reject new workloads."
           next: free up space on the disk that holds the data directory
+      - alert: ConclaveSiteProblem
+        expr: max by (site, code) (conclave_site_problem) > 0
+        for: 5m
+        annotations:
+          summary: "The site {{ $labels.site }} has the problem {{ $labels.code }}."
+          next: "conclave site show '{{ $labels.site }}'"
+      - alert: ConclaveSiteCertificateExpires
+        expr: max by (site) (conclave_site_certificate_expiry_timestamp_seconds) - time() < 2 * 86400
+        for: 15m
+        annotations:
+          summary: "The certificate of {{ $labels.site }} has expired, or expires within two days."
+          next: "conclave site show '{{ $labels.site }}'"
+      - alert: ConclaveProxyFailing
+        expr: conclave_proxies{state="failing"} > 0
+        for: 2m
+        annotations:
+          summary: "{{ $value }} copies of the proxy do not respond to the leader."
+          next: conclave site ls

@@ -172,12 +172,54 @@ const ProtobufCMessageDescriptor *log_message_held(const ProtobufCFieldDescripto
     return NULL;
 }
 
+/* A shallow copy of a command, in which the sealed values and PEM texts of sites are replaced. */
+struct abridged {
+    Conclave__Log__Command command;
+    Conclave__Log__CertificateSet certificate;
+    Conclave__Log__AcmeSet acme;
+    Conclave__Log__SealedValue key, hook;
+    char pem[32];
+};
+
+static void sealed_omit(Conclave__Log__SealedValue **value, Conclave__Log__SealedValue *copy) {
+    if (!*value) return;
+    *copy = **value;
+    copy->sealed.len = 0;
+    *value = copy;
+}
+
+static void pem_omit(char **pem, struct abridged *a) {
+    if (!*pem || !**pem) return;
+    (void)snprintf(a->pem, sizeof a->pem, "%zu bytes", strlen(*pem));
+    *pem = a->pem;
+}
+
+static const ProtobufCMessage *command_abridge(const Conclave__Log__Command *command, struct abridged *a) {
+    if (!command->certificate_set && !command->acme_set) return &command->base;
+    a->command = *command;
+    if (command->certificate_set) {
+        a->certificate = *command->certificate_set;
+        a->command.certificate_set = &a->certificate;
+        sealed_omit(&a->certificate.key, &a->key);
+        sealed_omit(&a->certificate.dns_hook, &a->hook);
+        pem_omit(&a->certificate.chain, a);
+    } else {
+        a->acme = *command->acme_set;
+        a->command.acme_set = &a->acme;
+        sealed_omit(&a->acme.key, &a->key);
+        pem_omit(&a->acme.ca, a);
+    }
+    return &a->command.base;
+}
+
 int log_item_text(const struct log_item *item, struct buf *ret) {
+    struct abridged abridged;
     (void)buf_printf(ret, "{\"position\":\"%" PRIu64 ".%" PRIu32 "\",\"term\":%" PRIu64 ",\"bytes\":%zu,\"command\":",
                      item->index, item->n, item->term, item->bytes);
     if (!item->command)
         (void)buf_append_str(ret, item->type == LOG_ENTRY_BARRIER ? "\"barrier\"" : "\"configuration\"");
-    else if (json_print_open(item->old ? &item->old->base : &item->command->base, JSON_ONLY_SET, log_message_held, ret))
+    else if (json_print_open(item->old ? &item->old->base : command_abridge(item->command, &abridged), JSON_ONLY_SET,
+                             log_message_held, ret))
         return ERR_LIMIT;
     (void)buf_append_byte(ret, '}');
     return ret->failed ? ERR_LIMIT : 0;

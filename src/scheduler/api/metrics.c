@@ -12,6 +12,7 @@
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/relay.h"
 #include "scheduler/api/metrics.h"
+#include "scheduler/api/sites/site_metrics.h"
 #include "scheduler/api/subscribers.h"
 #include "scheduler/api/write_gate.h"
 #include "scheduler/node/keyring.h"
@@ -456,8 +457,9 @@ static void metrics_write(const struct metrics *m, const struct call *call) {
 static void own_metrics(const struct call *call) {
     struct buf body;
     struct process_usage usage;
-    buf_init(&body, 1u << 20);
+    buf_init(&body, (1u << 20) + SITE_METRICS_BYTES_MAX);
     metrics_write(&(struct metrics){.text = &body}, call);
+    site_metrics_write(call->parts->sites, &body);
     process_usage(&usage);
     prometheus_put_process(&body, &usage, call->parts->started_wall_ms);
     const struct http_field type = {"Content-Type", PROMETHEUS_CONTENT_TYPE};

@@ -153,6 +153,11 @@
     X(master_repaired, true, "$d")                                                                                     \
     X(secret_set, false, "$d was set")                                                                                 \
     X(secret_removed, false, "$d was removed")                                                                         \
+    X(certificate_issued, false, "A certificate was issued for $d")                                                    \
+    X(certificate_rejected, true, "The certificate order for $d")                                                      \
+    X(certificate_supplied, false, "A certificate was supplied for $d")                                                \
+    X(certificate_hook_set, false, "The DNS hook for $d was set")                                                      \
+    X(certificate_removed, false, "The certificate for $d was removed")                                                \
     X(reservation_added, false, "$h keeps $d")                                                                         \
     X(reservation_released, false, "$h no longer reserves $d")
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "scheduler/events/backup_news.h"
+#include "scheduler/events/certificate_news.h"
 #include "scheduler/events/incident_news.h"
 #include "scheduler/events/point_news.h"
 #include "scheduler/events/replica_news.h"
@@ -416,6 +417,11 @@ static void backup_events(struct event_watch *w, const struct state *state, cons
     if (backup_news_find(state, c, &news)) tell_point(w, &news);
 }
 
+static void certificate_events(struct event_watch *w, const Conclave__Log__Command *c) {
+    struct point_news news;
+    if (certificate_news_find(c, &news)) tell_point(w, &news);
+}
+
 static void clock_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c) {
     struct point_news news;
     schedule_news_make(state, c, w->future_ms, &news);
@@ -708,6 +714,7 @@ static void command_events(struct event_watch *w, const struct state *state, con
     agent_events(w, state, c, outcome);
     maintenance_events(w, state, c);
     backup_events(w, state, c);
+    certificate_events(w, c);
     if (c->drill_begin || (c->drill_step && c->drill_step->phase == DRILL_FINISHED)) tell_drill(w, state);
     if (w->future_ms) clock_events(w, state, c);
     framework_events(w, state, c, outcome);
