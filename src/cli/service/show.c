@@ -11,6 +11,7 @@
 #include "cli/service/logs.h"
 #include "cli/service/memory_use.h"
 #include "cli/service/role_hints.h"
+#include "cli/service/site_problems.h"
 #include "cli/service/stacks.h"
 #include "cli/term/list.h"
 #include "cli/term/print.h"
@@ -60,10 +61,12 @@ bool service_health_tell(const struct service_client *c, const ServiceView *view
 static void reasons_print(const struct service_client *c, const ServiceView *view) {
     bool first = true;
     for (size_t i = 0; i < view->n_services; i++) {
-        if (!*view->services[i]->reason) continue;
+        const ServiceRow *s = view->services[i];
+        if (!*s->reason && !s->n_site_problems) continue;
         if (first) (void)putchar('\n');
         first = false;
-        service_say(c, "%s: %s", view->services[i]->name, view->services[i]->reason);
+        if (*s->reason) service_say(c, "%s: %s", s->name, s->reason);
+        site_problems_print(c, s, s->name);
     }
 }
 
@@ -326,6 +329,7 @@ static int list_show(struct service_client *c, bool jobs) {
     for (size_t i = 0; i < view->n_services; i++)
         if (service_role_meant(c, view->services[i]->role)) view->services[kept++] = view->services[i];
     view->n_services = kept;
+    site_problems_ask(c, view->services, kept);
     if (table || jobs) services_print(view, jobs, c->o.output);
     if (table) {
         reasons_print(c, view);
@@ -343,6 +347,7 @@ static int ps_show(struct service_client *c, ServiceView *view) {
     if (!view) return c->stack ? stack_print(c, c->stack) : list_show(c, false);
     bool job = view->services[0]->job;
     memory_use_ask(c, view);
+    site_problems_ask(c, view->services, 1);
     if (c->o.output == OUTPUT_TABLE) {
         services_print(view, job, OUTPUT_TABLE);
         if (view->n_copies) (void)putchar('\n');
@@ -503,6 +508,7 @@ static void why_print(struct service_client *c, const ServiceView *view, const C
     if (s->last_run) service_say(c, "The last run, %s: %s.", s->last_run->label, s->last_run->result);
     if (s->next_due_wall_ms) service_say(c, "The next run is at %s.", service_time_text(s->next_due_wall_ms, next));
     if (*s->reason) service_say(c, "%s", s->reason);
+    if (why->service) site_problems_print(c, why->service, s->name);
     if (s->stack_phase) service_say(c, "A deployment of its stack is in progress (phase: %s).", s->stack_phase);
     if (s->lease_ms)
         service_say(
@@ -584,6 +590,7 @@ int why_run(int argc, char **argv, bool (*other)(const struct options *o, const 
     rc = service_get(&c, API(explain_service, &why, .name = view->services[0]->name, .limit = limit, .offset = offset,
                              .machine = machine ? machine_named(&c, machine) : NULL));
     if (rc == 0) why_memory_add(&c, view, why);
+    if (rc == 0 && why->service) site_problems_ask(&c, &why->service, 1);
     if (rc == 0 && c.o.output == OUTPUT_TABLE) why_print(&c, view, why);
     if (rc == 0 && c.o.output != OUTPUT_TABLE) print_row(&why->base);
     return service_client_end(&c, rc);

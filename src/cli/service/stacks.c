@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "cli/service/project.h"
+#include "cli/service/site_problems.h"
 #include "cli/service/stack_roles.h"
 #include "cli/service/volume_find.h"
 #include "cli/term/list.h"
@@ -170,6 +171,7 @@ int stack_print(struct service_client *c, const char *name) {
         return err_set(&c->err, ERR_NOT_FOUND, "stack %.63s not found%s%.60s; see conclave stack ls", name,
                        c->role ? " in role " : "", c->role ? c->role : "");
     view->n_services = kept;
+    site_problems_ask(c, view->services, kept);
     for (size_t i = 0; i < kept && c->o.output == OUTPUT_TABLE; i++)
         awaited_rename(view, view->services[i]);
     list_print(c->o.output, service_columns, view->services, kept, &view->base);
@@ -184,9 +186,11 @@ int stack_print(struct service_client *c, const char *name) {
         service_say(c, "a deployment is in progress; phase: %s", view->services[0]->stack_phase);
     }
     for (size_t i = 0, said = 0; i < kept; i++) {
-        if (!*view->services[i]->reason) continue;
+        const ServiceRow *s = view->services[i];
+        if (!*s->reason && !s->n_site_problems) continue;
         if (said++ == 0) (void)putchar('\n');
-        service_say(c, "%s: %s", view->services[i]->stack_service, view->services[i]->reason);
+        if (*s->reason) service_say(c, "%s: %s", s->stack_service, s->reason);
+        site_problems_print(c, s, s->stack_service);
     }
     return 0;
 }

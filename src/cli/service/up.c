@@ -2,6 +2,7 @@
  * conclave up applies the services of a Compose file. All are checked before the first one changes. */
 #include "cli/service/up.h"
 
+#include "cli/service/site_problems.h"
 #include "cli/service/up_private.h"
 
 int up_apply(struct up *u) {
@@ -17,6 +18,7 @@ int up_await(struct up *u) {
     if (u->waiting.detach && u->deployment.ticket) u->orphans.after.count = 0; /* The masters remove them. */
     int rc = orphans_wait(u->project, &u->waiting, u->awaited, u->count, &u->orphans);
     if (rc == 0) values_confirm(u->client, &u->values);
+    if (rc == 0 && !u->waiting.detach && !u->is_builtin) site_problems_warn(u->client, u->services, u->count);
     return rc;
 }
 

@@ -151,6 +151,11 @@ void sites_tick(struct sites *s, uint64_t now_ms) {
 
 /* ---- readers ---- */
 
+void sites_refresh(struct sites *s) {
+    if (s && s->is_planned && s->certificate_revision != state_certificate_revision(s->context.lead->state))
+        table_update(s);
+}
+
 const struct site_context *sites_context(const struct sites *s) {
     return s && s->is_planned ? &s->context : NULL;
 }

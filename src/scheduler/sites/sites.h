@@ -18,6 +18,8 @@ void sites_free(struct sites *s);
 void sites_term_ended(struct sites *s);
 void sites_tick(struct sites *s, uint64_t now_ms); /* only on a current leader */
 
+/* Takes in the certificates that have changed since the last tick, so that a client reads its own change. */
+void sites_refresh(struct sites *s);
 /* Returns NULL unless this master leads and has read the routes. It is borrowed for this turn of the loop. */
 const struct site_context *sites_context(const struct sites *s);
 struct site_circumstances sites_circumstances(const struct sites *s);

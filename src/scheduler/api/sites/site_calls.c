@@ -20,6 +20,7 @@ bool call_site_name(const struct call *call, char ret[CERTIFICATE_NAME_MAX + 1])
 }
 
 const struct site_context *call_sites(const struct call *call) {
+    sites_refresh(call->parts->sites);
     const struct site_context *context = sites_context(call->parts->sites);
     if (!context && call->lead->current)
         reply_unavailable(call->x, "The leader is still reading the routes: try again");

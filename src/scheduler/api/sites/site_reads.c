@@ -47,6 +47,14 @@ static const char *source_name(const struct listing *l, const struct site_entry 
     return l->circumstances.delivery == PROXY_GETS_CERTIFICATES ? "acme" : "proxy";
 }
 
+static const char *order_state(const struct listing *l, const struct site_entry *site, struct order_wish wish) {
+    if (site->is_ordering) return "running";
+    if (wish.at_wall_ms > l->circumstances.now_wall_ms) return "scheduled";
+    if (!l->context->host_count) return "no-proxy";
+    if (l->circumstances.authority_error) return "unavailable";
+    return site->order_hold ? "limited" : "due";
+}
+
 static Conclave__Sites__Certificate *certificate_row(const struct listing *l, const struct site_entry *site) {
     static const char *const states[] = {[CERTIFICATE_MISSING] = "missing",
                                          [CERTIFICATE_VALID] = "valid",
@@ -71,6 +79,12 @@ static Conclave__Sites__Certificate *certificate_row(const struct listing *l, co
     const struct order_wish wish = order_wish_of(site, c->state, c->now_wall_ms);
     row->has_next_order_wall_ms = c->delivery == PROXY_GETS_CERTIFICATES && wish.wanted;
     row->next_order_wall_ms = wish.at_wall_ms > c->now_wall_ms ? wish.at_wall_ms : c->now_wall_ms;
+    if (row->has_next_order_wall_ms) row->order = (char *)order_state(l, site, wish);
+    const struct certificate *own = state_certificate(c->state, site->name);
+    row->has_stored_wall_ms = found.record != NULL;
+    row->stored_wall_ms = found.record ? found.record->stored_wall_ms : 0;
+    row->has_failed_wall_ms = own && own->failed_wall_ms;
+    row->failed_wall_ms = own ? own->failed_wall_ms : 0;
     return row;
 }
 
@@ -111,6 +125,8 @@ static Row *site_row(const struct listing *l, const struct site_entry *site) {
     row->problem->text = text_keep(l, verdict.text);
     row->problem->next = text_keep(l, verdict.next);
     row->problem->outage = verdict.outage;
+    row->problem->has_alerts = true;
+    row->problem->alerts = verdict.alerts;
     return row;
 }
 
@@ -142,7 +158,11 @@ static bool is_asked_for(const struct listing *l, const struct site_entry *site,
         has_service |= !strcmp(site->routes[i]->service, a->service);
     if (!has_service || (*name && strcmp(site->name, name) != 0) || (*a->role && strcmp(role, a->role) != 0))
         return false;
-    return *role ? caller_sees_role(l->call->caller, role) : caller_may(l->call->caller, RIGHT_VIEW);
+    if (*role ? !caller_sees_role(l->call->caller, role) : !caller_may(l->call->caller, RIGHT_VIEW)) return false;
+    if (!a->problems) return true;
+    struct site_verdict verdict;
+    site_judge(site, &l->circumstances, &verdict);
+    return verdict.code != NULL;
 }
 
 void serve_list_sites(struct call *call) {

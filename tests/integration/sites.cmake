@@ -1,0 +1,1 @@
+conclave_pytest(test_site_commands test_site_commands.py 300)
