@@ -26,6 +26,7 @@ import { Roles } from './screens/roles.js';
 import { Secrets } from './screens/secrets.js';
 import { Service } from './screens/service.js';
 import { Services } from './screens/services.js';
+import { Sites } from './screens/sites.js';
 import { Stack } from './screens/stack.js';
 import { Stacks } from './screens/stacks.js';
 import { Task } from './screens/task.js';
@@ -33,7 +34,8 @@ import { Tasks } from './screens/tasks.js';
 import { Volumes } from './screens/volumes.js';
 
 const MENU = {
-  Overview, Stacks, Services, Batches, Tasks, Volumes, Secrets, Machines, Masters, Frameworks, Roles, Incidents, History
+  Overview, Stacks, Services, Sites, Batches, Tasks, Volumes, Secrets, Machines, Masters, Frameworks, Roles, Incidents,
+  History,
 };
 const DETAILS = { Service, Batch, Stack, Task, Machine, Incident };
 const root = document.documentElement;

@@ -5,15 +5,17 @@ import { glued, number } from '../lib/format.js';
 import { html } from '../lib/html.js';
 import { link, stackLink } from '../lib/route.js';
 import { Ago, Badge, Card, Table } from './basics.js';
+import { problemTone, useSiteProblems } from './sites.js';
 import { STACK_COLUMNS, stackKey, stackNote } from './stacks.js';
 import { downtime } from './survival.js';
 import { Urls } from './urls.js';
 
 /**
  * @typedef {import('./stacks.js').Stack} Stack
+ * @typedef {import('./sites.js').Site} Site
  * @typedef {{survives: boolean, machine?: string, ms?: number}} Survival
  * @typedef {{state: string, wall_ms?: number, partial?: boolean}} Backup
- * @typedef {Stack & {urls: string[], survival?: Survival, backup?: Backup}} Details
+ * @typedef {Stack & {urls: string[], survival?: Survival, backup?: Backup, problems: Site[]}} Details
  * @typedef {Stack & {details?: Details}} Application
  */
 
@@ -21,9 +23,13 @@ const STACKS_MAX = 12, URLS_MAX = 3;
 const SELDOM = { every: 5000, live: false }; // The details require an analysis of the whole cluster.
 
 /** @type {(details: Details) => unknown} */
-const urlsCell = ({ urls, name, role }) => (!urls.length ? '–' : html`
+const urlsCell = ({ urls, name, role, problems }) => (!urls.length ? '–' : html`
   <${Urls} urls=${urls.slice(0, URLS_MAX)} />
-  ${urls.length > URLS_MAX && html`<a href=${stackLink(name, role)}>All URLs</a>`}`);
+  ${urls.length > URLS_MAX && html`<a href=${stackLink(name, role)}>All URLs</a>`}
+  ${problems.length > 0 && html`
+    <div><a href=${stackLink(name, role)} title=${problems[0].problem?.text}>
+      <${Badge} word="site problem" tone=${problemTone(problems[0].problem)} />
+    </a></div>`}`);
 
 /** @type {(details: Details) => unknown} */
 function survivalCell({ survival }) {
@@ -63,8 +69,11 @@ export function ApplicationCard() {
   const { data } = useRead('stacks', { limit: STACKS_MAX }, { every: 2000 });
   /** @type {{data?: {stacks: Details[]}}} */
   const detailed = useRead(Boolean(data?.stacks.length) && 'stacks', { limit: STACKS_MAX, details: 1 }, SELDOM);
+  const sites = useSiteProblems(Boolean(detailed.data?.stacks.some((one) => one.urls.length)));
   if (!data?.stacks.length) return null;
-  const details = new Map(detailed.data?.stacks.map((one) => [stackKey(one), one]));
+  const problemsOf = (/** @type {Details} */ { urls }) =>
+    sites.filter((site) => urls.some((url) => URL.canParse(url) && new URL(url).hostname === site.name));
+  const details = new Map(detailed.data?.stacks.map((one) => [stackKey(one), { ...one, problems: problemsOf(one) }]));
   const rows = data.stacks.map((one) => ({ ...one, details: details.get(stackKey(one)) }));
   const more = data.left_out > 0 && html`<a href=${link('stacks')}>${number(data.left_out)} more</a>`;
   return html`

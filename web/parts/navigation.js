@@ -6,7 +6,7 @@ import { link } from '../lib/route.js';
 /** @type {Record<string, string[]>} */
 const SECTIONS = {
   Overview: ['Overview'],
-  Apps: ['Stacks', 'Services', 'Batches', 'Tasks'],
+  Apps: ['Stacks', 'Services', 'Sites', 'Batches', 'Tasks'],
   Data: ['Volumes', 'Secrets'],
   Cluster: ['Machines', 'Masters', 'Roles', 'Frameworks'],
   Activity: ['Incidents', 'History'],

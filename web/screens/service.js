@@ -11,6 +11,7 @@ import {
 import { Difference, differences } from '../parts/difference.js';
 import { EventCard } from '../parts/events.js';
 import { Logs } from '../parts/logs.js';
+import { SiteProblems } from '../parts/sites.js';
 import { Urls } from '../parts/urls.js';
 import { Usage } from '../parts/usage.js';
 import { VolumeCard } from '../parts/volumes.js';
@@ -91,6 +92,7 @@ function Version({ service, versions, version }) {
 function Summary(props) {
   const { service, versions } = props;
   return html`
+    <${SiteProblems} services=${[service]} />
     <${Card}>
       <${Facts} of=${{
         Ready: !service.job && html`<${Ready} service=${service} />`,

@@ -7,6 +7,7 @@ import { Badge, Card, Empty, Loaded, Notice, pageQuery, Pager, Table, Title } fr
 import { Logs } from '../parts/logs.js';
 import { RemovedNotice, RevisionCard, rollBack } from '../parts/revisions.js';
 import { SecretCard } from '../parts/secrets.js';
+import { SiteProblems } from '../parts/sites.js';
 import { StackActions } from '../parts/stack_actions.js';
 import { listed } from '../parts/stacks.js';
 import { Urls } from '../parts/urls.js';
@@ -116,6 +117,7 @@ export function Stack({ id, role }) {
     <//>
     ${phase && html`<${Notice} tone="busy">A deployment is in progress (phase: ${phase}).<//>`}
     <${RemovedNotice} history=${history} />
+    <${SiteProblems} services=${members} />
     <${MemberCard} title="Sites" members=${members.filter((one) => one.urls?.length)} columns=${SITES} />
     <${Card} title="Services"><${Loaded} from=${answer}>${Members}<//><//>
     <${RevisionCard} from=${revisions} />
