@@ -462,7 +462,7 @@ void agents_leader_changed(struct agents *a) {
 }
 
 void agents_members_changed(struct agents *a) {
-    all_due(a, DUE_MEMBERS);
+    all_due(a, DUE_MEMBERS | DUE_VOLUMES); /* The inventory says whether an agent is on a master's host. */
 }
 
 void agents_names_changed(struct agents *a) {

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "scheduler/agents/master_host.h"
 #include "scheduler/agents/points.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/agents/volume_orders.h"
@@ -124,6 +125,7 @@ static bool report_follow(struct agents *a, struct agent_link *l, const struct a
     if (!report) return false;
     /* A removed volume keeps its record until its trash entry has one, so that a rollback always finds one of them. */
     if (link_points_are_pending(a, l)) report->incomplete = true;
+    link_master_host_update(a, l, agent);
     size_t absent_count = news_find(a->lead->state, agent, report, absent);
     size_t view_count = views_find(a->lead->state, &l->replicas, arena, views);
     size_t adopted_count = adoptions_find(a, agent, arena, adopted);

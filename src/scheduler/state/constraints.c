@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "mesos/v1/mesos.pb-c.h"
+#include "services/spec/authority.h"
 #include "services/spec/spec.h"
 #include "wire/protobuf.h"
 
@@ -46,10 +47,18 @@ static bool attribute_is(const Mesos__V1__AgentInfo *info, const char *key, cons
     return false;
 }
 
+/* An agent has no capabilities between its registration and its first report. No copy of the proxy starts there in that
+ * time, and one that runs there must not be removed. */
+static bool may_run_proxy(const char *hosts, const struct agent *agent) {
+    bool may_be_master_host = !agent->capabilities || (agent->capabilities & CAPABILITY_ON_MASTER_HOST);
+    return proxy_hosts_include(hosts, agent->id, may_be_master_host);
+}
+
 const char *constraints_unmet(const Conclave__Services__Spec *spec, const struct agent *agent, scalar_compare *equals) {
     struct arena arena;
     ProtobufCMessage *info = NULL;
-    const char *broken = NULL;
+    const char *broken = NULL, *proxy_hosts = spec_proxy_hosts(spec);
+    if (proxy_hosts && !may_run_proxy(proxy_hosts, agent)) return PROXY_HOSTS_LABEL;
     arena_init(&arena, INFO_ARENA_BYTES);
     for (size_t i = 0; i < spec->n_constraints && !broken; i++) {
         struct constraint c;

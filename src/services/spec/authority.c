@@ -15,6 +15,25 @@ bool spec_is_floating_ip(const Conclave__Services__Spec *spec) {
     return spec->stack && !strcmp(spec->stack, FLOATING_IP_STACK) && spec_is_privileged(spec);
 }
 
+const char *spec_proxy_hosts(const Conclave__Services__Spec *spec) {
+    for (size_t i = 0; spec->proxy && i < spec->n_deploy_labels; i++)
+        if (!strcmp(spec->deploy_labels[i]->key, PROXY_HOSTS_LABEL)) return spec->deploy_labels[i]->value;
+    return NULL;
+}
+
+static bool list_has(const char *list, const char *item) {
+    for (size_t len; *(list += strspn(list, ", ")); list += len) {
+        len = strcspn(list, ", ");
+        if (len == strlen(item) && !memcmp(list, item, len)) return true;
+    }
+    return false;
+}
+
+bool proxy_hosts_include(const char *hosts, const char *agent_id, bool is_master_host) {
+    return list_has(hosts, PROXY_HOSTS_ALL) || list_has(hosts, agent_id) ||
+           (is_master_host && list_has(hosts, PROXY_HOSTS_MASTERS));
+}
+
 enum proxy_delivery spec_proxy_delivery(const Conclave__Services__Spec *spec) {
     if (!spec->proxy || !spec_is_cluster_proxy(spec)) return PROXY_POLLS;
     if (!strcmp(spec->proxy, "certificates")) return PROXY_GETS_CERTIFICATES;

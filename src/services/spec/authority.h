@@ -29,6 +29,18 @@ enum proxy_delivery {              /* the key x-proxy: what the agents write int
 };
 enum proxy_delivery spec_proxy_delivery(const Conclave__Services__Spec *spec);
 
+/* A proxy with x-proxy runs only on the hosts in this entry of deploy.labels: `masters`, `all` or agent IDs, separated
+ * by commas. Constraints cannot protect its private keys, because an agent chooses its own name and attributes. */
+#define PROXY_HOSTS_LABEL   "proxy-hosts"
+#define PROXY_HOSTS_MASTERS "masters"
+#define PROXY_HOSTS_ALL     "all"
+/* The leader adds this to the capabilities of an agent on a master's host. An agent cannot claim it. */
+#define CAPABILITY_ON_MASTER_HOST (UINT64_C(1) << 62)
+
+/* Returns the value of that label, or NULL if the service is not restricted by it. */
+const char *spec_proxy_hosts(const Conclave__Services__Spec *spec);
+bool proxy_hosts_include(const char *hosts, const char *agent_id, bool is_master_host);
+
 /* Returns the account that the author of an unconfined service must be allowed to run as. An image may choose root. */
 const char *spec_account(const Conclave__Services__Spec *spec);
 /* Whether only a user who controls the hosts can have deployed this. That remains true after the user is removed. */
