@@ -15,7 +15,7 @@ AutoProv: no
 # rpm finds the libraries of the program, but not those of the programs that it carries.
 Requires: libarchive.so.13()(64bit), systemd, tzdata
 Requires(post,preun,postun): systemd, coreutils, findutils, grep, sed
-Recommends: (crun or runc), skopeo, containernetworking-plugins, iptables, nftables, drbd-utils, e2fsprogs, ca-certificates, restic, keepalived, socat, iproute, curl, jq
+Recommends: (crun or runc), skopeo, containernetworking-plugins, iptables, nftables, drbd-utils, e2fsprogs, ca-certificates, restic, uacme, keepalived, socat, iproute, curl, jq
 
 %description
 Conclave keeps services running and starts jobs on a cluster of Linux hosts.

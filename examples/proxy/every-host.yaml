@@ -12,6 +12,7 @@ services:
       TRAEFIK_ENTRYPOINTS_WEB_ADDRESS: ":80"
       TRAEFIK_ENTRYPOINTS_WEB_ALLOWACMEBYPASS: "true"
       TRAEFIK_ENTRYPOINTS_WEB_HTTP_REDIRECTIONS_ENTRYPOINT_TO: websecure
+      TRAEFIK_ENTRYPOINTS_WEB_TRANSPORT_RESPONDINGTIMEOUTS_READTIMEOUT: 2h
       TRAEFIK_ENTRYPOINTS_WEBSECURE_ADDRESS: ":443"
       TRAEFIK_ENTRYPOINTS_WEBSECURE_ASDEFAULT: "true"
       TRAEFIK_ENTRYPOINTS_WEBSECURE_HTTP_TLS: "true"
@@ -30,4 +31,5 @@ services:
     restart: always
     deploy:
       mode: global
+      labels: {proxy-hosts: "${PROXY_HOSTS:-masters}"} # Each of these hosts holds every private key.
       update_config: {order: start-first}

@@ -56,7 +56,7 @@ def proxy_file(image: str) -> str:
     acme = f"TRAEFIK_CERTIFICATESRESOLVERS_LE_ACME_CASERVER: {PEBBLE.directory}"
     return replaced(
         (TOP / "examples/proxy/compose.yaml").read_text(),
-        ("traefik:v3.7", image),
+        ("traefik:v3.8", image),
         ("    environment:\n", f"    environment:\n      {acme}\n      LEGO_CA_CERTIFICATES: /acme.pem\n"),
         ("[certificates:/acme]", json.dumps(["certificates:/acme", *mounts])),
     )

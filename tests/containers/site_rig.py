@@ -7,11 +7,13 @@ import pathlib
 import re
 import socket
 import ssl
+import threading
+import time
 from collections.abc import Iterator
+from typing import Any, Self
 
 from images import entry, tool
 from pebble import Pebble
-from run_cli import TOP
 from testbed import Namespaces, Testbed, isolate
 from testbed.backend import PATIENCE
 from testbed.busybox import busybox_image
@@ -68,12 +70,47 @@ def visit(host: str, name: str, path: str = "/") -> tuple[int, str]:
         return ask(connection, path=path)
 
 
+class Outages:
+    """Requests a site through each host, and records the longest time between two verified responses."""
+
+    def __init__(self, pebble: Pebble, hosts: list[str], name: str):
+        self.pebble, self.name, self.longest_s = pebble, name, dict.fromkeys(hosts, 0.0)
+        self._ending = threading.Event()
+        self._threads = [threading.Thread(target=self._watch, args=(host,)) for host in hosts]
+
+    def _watch(self, host: str) -> None:
+        last, is_last = time.monotonic(), False
+        while not is_last:
+            is_last = self._ending.wait(0.05)
+            try:
+                socket.create_connection((host, 443), 0.5).close()  # A lost SYN must not hide the recovery.
+                self.pebble.get(host, self.name, "/")
+                works = True
+            except (OSError, http.client.HTTPException):
+                works = False
+            now = time.monotonic()
+            self.longest_s[host] = max(self.longest_s[host], round(now - last, 2))
+            last = now if works else last
+
+    def __enter__(self) -> Self:
+        for thread in self._threads:
+            thread.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._ending.set()
+        for thread in self._threads:
+            thread.join()
+
+
 class Sites(Testbed):
     pebble: Pebble
+    traefik_image: str
 
-    def proxy_up(self, image: str) -> None:
-        self.api("PUT", "acme", {"server": self.pebble.directory, "ca": self.pebble.certificate.read_text()}, status=200)
-        self.up("proxy", (TOP / "examples/proxy/every-host.yaml").read_text().replace("traefik:v3.8", image))
+    def proxy_up(self, *flags: object, **options: Any) -> str:
+        """Deploys a new proxy with the local image and Pebble."""
+        acme = "--acme-server", self.pebble.directory, "--acme-ca", self.pebble.certificate
+        return self.text("proxy", "up", "--image", self.traefik_image, *acme, *flags, **options)
 
     def site(self, name: str) -> dict:
         return self.until(f"the site {name}", lambda: [s for s in self.get("sites")["sites"] if s["name"] == name])[0]
@@ -90,16 +127,20 @@ class Sites(Testbed):
 
 
 @contextlib.contextmanager
-def sites(name: str, masters: int = 1, agents: int = 2, lifetime_s: int = 0) -> Iterator[Sites]:
+def sites(
+    name: str, masters: int = 1, agents: int = 2, lifetime_s: int = 0, with_proxy: bool = True, **options: Any
+) -> Iterator[Sites]:
     traefik = program().read_bytes()
     where = isolate(name)
     files = {path[1:]: pathlib.Path(path).read_bytes() for path in re.findall(r"(/\S+) \(0x", tool("ldd", "/bin/sh"))}
     (where / "traefik").mkdir()
     image = busybox_image(where / "traefik", entry("bin/traefik", traefik), *(entry(*file) for file in files.items()))
     flags = "--host-paths", str(where)
-    bed = Sites(where / "c", masters, agents, agent_flags=flags, tls=True, images=True, hosts=Namespaces)
+    bed = Sites(where / "c", masters, agents, agent_flags=flags, tls=True, images=True, hosts=Namespaces, **options)
+    bed.traefik_image = image
     with Pebble(where, OUTSIDE, lifetime_s) as bed.pebble, bed:
-        bed.proxy_up(image)
+        if with_proxy:
+            bed.proxy_up("--every-host", "--hosts", "all")
         try:
             yield bed
         finally:

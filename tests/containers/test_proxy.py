@@ -42,7 +42,7 @@ def user(hosts):
     (WHERE / "traefik").mkdir()
     image = busybox_image(WHERE / "traefik", entry("bin/traefik", b"#!/bin/sh\nexec httpd -f -p 0.0.0.0:80 -h /www\n"))
     example = (TOP / "examples/proxy/compose.yaml").read_text()
-    edits = ("traefik:v3.7", image), ("INFO", "DEBUG"), ("x-failover: {volume-size: 128M}", "x-backup: true")
+    edits = ("traefik:v3.8", image), ("INFO", "DEBUG"), ("x-failover: {volume-size: 128M}", "x-backup: true")
     made.write("compose.yaml", replaced(example, *edits))
     made.run("conclave user add proxy view >token")
     made.run(f"conclave proxy up --image {image}", "user proxy already exists", status=1)
@@ -82,7 +82,7 @@ def is_rolled_back(hosts, change) -> None:
 def test_failover_is_added_where_the_masters_accept_it(hosts):
     """Agents on loopback addresses accept x-failover without DRBD. The result must equal the example."""
     example = WHERE / "example.yaml"
-    example.write_text(replaced((TOP / "examples/proxy/compose.yaml").read_text(), ("traefik:v3.7", hosts.image)))
+    example.write_text(replaced((TOP / "examples/proxy/compose.yaml").read_text(), ("traefik:v3.8", hosts.image)))
     with Testbed(WHERE / "loopback", 1, 1, tls=True) as bed:
         bed.cli("agent", "drain", "a1")  # The image has no Traefik, so a started copy would roll the update back.
         bed.cli("proxy", "up", "-d", "--image", hosts.image, "--no-failover")

@@ -54,7 +54,7 @@ def mirror(network, pebble, tmp_path):
     entries = [entry(name[1:], pathlib.Path(source).read_bytes()) for name, source in files.items()]
     server = f"env=TRAEFIK_CERTIFICATESRESOLVERS_LE_ACME_CASERVER={pebble.directory}"
     registry.push("traefik", *entries, config=(server, "env=LEGO_CA_CERTIFICATES=/acme.pem"))
-    for source, name in (f"{registry.layout}:traefik", "traefik:v3.7"), (f"{shop_images()}:postgres", "postgres:15"):
+    for source, name in (f"{registry.layout}:traefik", "traefik:v3.8"), (f"{shop_images()}:postgres", "postgres:15"):
         target = f"docker://{registry.address}/library/{name}"
         tool("skopeo", "copy", "-q", "--dest-tls-verify=false", f"oci:{source}", target)
     yield registry

@@ -38,7 +38,7 @@ packages_of() {
     up) echo python3 ;; # for the first service; tasks do not have the PATH of the caller
     unit) echo libcmocka-dev procps ;;
     lint) echo clang clang-format clang-tidy cppcheck shellcheck git binutils iproute2 util-linux ;;
-    integration) echo python3-pytest python3-venv python3-kazoo python3-protobuf python3-jsonschema python3-yaml bind9-dnsutils bash-completion zsh man-db groff-base bsdextrautils dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs musl-tools xfsprogs btrfs-progs time ca-certificates curl jq wireguard-go wireguard-tools tcpdump debian-archive-keyring dmsetup pebble restic rclone python3-cryptography lmod openssh-client openssh-server keepalived socat ;;
+    integration) echo python3-pytest python3-venv python3-kazoo python3-protobuf python3-jsonschema python3-yaml bind9-dnsutils bash-completion zsh man-db groff-base bsdextrautils dpkg-dev strace util-linux mount iproute2 nftables libfaketime e2fsprogs musl-tools xfsprogs btrfs-progs time ca-certificates curl jq wireguard-go wireguard-tools tcpdump debian-archive-keyring dmsetup pebble uacme restic rclone python3-cryptography lmod openssh-client openssh-server keepalived socat ;;
     browser) echo chromium ;;
     sanitizers) echo clang lld libclang-rt-14-dev binutils python3-pytest util-linux mount iproute2 ca-certificates ;;
     clients) echo ca-certificates curl procps ;;
@@ -51,7 +51,7 @@ packages_of() {
     shop) echo python3-pytest curl ;;
     site_recovery | tutorial) packages_of integration ;;
     shop_data) echo python3-pytest python3-yaml ;;
-    https_site | wagtail_site) echo python3-pytest openssl pebble buildah ;;
+    https_site | wagtail_site) echo python3-pytest openssl pebble uacme buildah ;;
     failover) echo python3-pytest keepalived socat curl jq ;;
     drills) packages_of failover ;;
     kernel_module) echo make flex bison bc xz-utils ;;

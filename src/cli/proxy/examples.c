@@ -13,6 +13,8 @@
 
 #define EXAMPLE_FILES(X)                                                                                               \
     X(example_proxy, "proxy/compose.yaml")                                                                             \
+    X(example_every_host, "proxy/every-host.yaml")                                                                     \
+    X(example_polling, "proxy/polling.yaml")                                                                           \
     X(example_acme_ca, "proxy/acme-ca.yaml")                                                                           \
     X(example_host, "floating-ip/host.yaml")                                                                           \
     X(example_host_hook, "floating-ip/host-hook.yaml")                                                                 \
@@ -79,12 +81,6 @@ int example_path_export(struct example *e, const char *variable, const char *pat
     if (!realpath(path, absolute)) return err_sys(&e->client.err, errno, "%.160s", path);
     CHECK(setenv(variable, absolute, true) == 0);
     return 0;
-}
-
-const char *example_variable(const Conclave__Services__Spec *spec, const char *name) {
-    for (size_t i = 0; spec && i < spec->n_environment; i++)
-        if (!strcmp(spec->environment[i]->key, name)) return spec->environment[i]->value;
-    return "";
 }
 
 int example_read(struct example *e, struct compose_service **ret) {

@@ -4,10 +4,17 @@
 #ifndef CONCLAVE_CLI_PROXY_PROXY_H
 #define CONCLAVE_CLI_PROXY_PROXY_H
 
+#include "cli/proxy/spec_edits.h"
 #include "cli/service/up.h"
 
 #define PROXY_SERVICE   "proxy-traefik"
 #define ADDRESS_SERVICE "floating-ip-keepalived"
+
+#define RESOLVER_VARIABLE(setting) "TRAEFIK_CERTIFICATESRESOLVERS_LE_ACME_" setting
+#define ENDPOINT_VARIABLE          "TRAEFIK_PROVIDERS_HTTP_ENDPOINT"
+#define ACME_CA_VARIABLE           "LEGO_CA_CERTIFICATES"
+#define ACME_CA_TARGET             "/acme-ca.pem"
+#define TOKEN_SECRET               "proxy-token"
 
 /* ---- owner.c ---- */
 
@@ -63,8 +70,6 @@ const char *example_path(struct example *e, const char *name);
 void example_file_add(struct example *e, const char *name);
 /* Sets an environment variable to the absolute path of a user's file. */
 int example_path_export(struct example *e, const char *variable, const char *path);
-/* Returns "" if the variable is not set, or if `spec` is NULL. */
-const char *example_variable(const Conclave__Services__Spec *spec, const char *name);
 /* Reads the added files. The caller may edit the service before it is deployed. */
 int example_read(struct example *e, struct compose_service **ret);
 int example_deploy(struct example *e);
@@ -74,15 +79,71 @@ int example_end(struct example *e, int rc);
 /* ---- traefik.c ---- */
 
 struct traefik_settings {
-    const char *image, *acme_server, *acme_ca;
-    bool no_failover;
+    const char *image, *hosts, *acme_server, *acme_ca, *acme_email;
+    uint64_t acme_order_limit; /* 0: not given */
+    struct flag_list trust;
+    bool every_host; /* the proxy is, or is becoming, the proxy on every host */
+    bool update, no_failover;
 };
 
-/* Reads the stack, and creates the proxy's user and secret. */
+int traefik_settings_check(const struct traefik_settings *settings, struct err *err);
+/* Reads the stack. Once the masters accept it, this also stores what the proxy needs before it starts: its user and
+ * secret, or the ACME settings and the certificates. */
 int traefik_prepare(struct example *e, const struct traefik_settings *settings);
 /* Restarts the proxy if a site has no certificate. A new proxy may have requested it before the address arrived, and
  * Traefik does not retry. */
 int traefik_certificates_retry(struct example *e);
+
+/* ---- settings.c ---- */
+
+/* Applies --image and --trust. */
+int settings_apply(struct example *e, const struct traefik_settings *settings, Spec *spec);
+/* Moves to the example's image, unless the proxy's image is as new, or does not come from Docker Hub. */
+void image_update(struct example *e, const Spec *example, Spec *spec);
+
+/* ---- container.c ---- */
+
+/* Returns NULL unless a copy of the deployed proxy is running. */
+const CopyRow *container_find(const struct example *e);
+/* Runs a shell script in that copy, and returns its output in the client's arena. `argument` becomes $1. */
+int container_run(struct example *e, const char *script, const char *argument, char **ret);
+
+/* ---- migration.c ---- */
+
+struct migration { /* of a deployed proxy to the settings of an example */
+    struct example *e;
+    const Spec *example;
+    Spec *spec;
+    unsigned obstacles;
+};
+
+/* Prints an edit that cannot be kept. */
+void migration_obstacle(struct migration *m, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Adds the example's newer settings. If the example has x-proxy, a polling proxy changes to the file provider. */
+int migration_apply(struct migration *m);
+/* Returns ERR_EXISTS if there was an obstacle. */
+int migration_end(const struct migration *m, const char *flag);
+/* Removes the lines of the proxy's start script that begin with `prefix`. */
+void script_lines_remove(struct arena *arena, Spec *spec, const char *prefix);
+
+/* ---- conversion.c ---- */
+
+/* Adds a file that publishes the single proxy's ports with `mode: host`. Call it before example_read. */
+int conversion_ports_add(struct example *e);
+/* Changes a copy of the single proxy's specification into that of the proxy on every host. */
+int conversion_apply(struct migration *m, bool has_hosts);
+/* Fills the absent settings with those of the single proxy. */
+int conversion_acme_read(struct example *e, Conclave__Sites__Acme *acme);
+
+/* ---- acme_storage.c ---- */
+
+/* Reads the single proxy's acme.json, and stores its certificates in the cluster's state. It may be repeated. */
+int acme_storage_import(struct example *e);
+
+/* ---- hosts.c ---- */
+
+/* Sets the proxy's hosts from --hosts, which may be NULL, and checks that at least one of them exists. */
+int hosts_select(struct example *e, const Conclave__Admin__Status *status, const char *names, Spec *spec);
 
 /* ---- address.c ---- */
 

@@ -9,11 +9,45 @@
 #include "services/spec/authority.h"
 #include "services/spec/spec_failover.h"
 
+static bool copy_serves(const CopyRow *copy) {
+    return copy->ready && !copy->silent;
+}
+
 /* Returns NULL if no copy is known to serve. */
 static const char *proxy_host(const ServiceView *proxy) {
     for (size_t i = 0; i < proxy->n_copies; i++)
-        if (proxy->copies[i]->ready && !proxy->copies[i]->silent) return proxy->copies[i]->host;
+        if (copy_serves(proxy->copies[i])) return proxy->copies[i]->host;
     return NULL;
+}
+
+static bool is_on_every_host(const ServiceView *proxy) {
+    const Spec *spec = service_wanted(proxy).spec;
+    return spec && spec_proxy_delivery(spec) == PROXY_GETS_CERTIFICATES;
+}
+
+static bool is_on_host(const CopyRow *copy, const char *host) {
+    return copy->host && !strcmp(copy->host, host);
+}
+
+/* Returns the host of the i-th copy, or NULL if an earlier copy has the same host, as during an update. */
+static const char *distinct_host(const ServiceView *proxy, size_t i) {
+    const char *host = proxy->copies[i]->host;
+    for (size_t k = 0; host && k < i; k++)
+        if (is_on_host(proxy->copies[k], host)) return NULL;
+    return host;
+}
+
+static bool host_serves(const ServiceView *proxy, const char *host) {
+    for (size_t i = 0; i < proxy->n_copies; i++)
+        if (is_on_host(proxy->copies[i], host) && copy_serves(proxy->copies[i])) return true;
+    return false;
+}
+
+/* DNS records may list every host, so one that does not serve is a problem. */
+static bool all_hosts_serve(const ServiceView *proxy) {
+    for (size_t i = 0; i < proxy->n_copies; i++)
+        if (distinct_host(proxy, i) && !host_serves(proxy, proxy->copies[i]->host)) return false;
+    return true;
 }
 
 /* As in conclave doctor, an unknown issuer is acceptable, because the site's clients may trust a private CA. */
@@ -47,6 +81,7 @@ static bool is_healthy(const struct report *r) {
         if (s->status->floating_ips[i]->n_holders != 1 || s->status->floating_ips[i]->problem) return false;
     for (size_t i = 0; i < s->site_count; i++)
         if (!site_works(&s->sites[i].response)) return false;
+    if (is_on_every_host(r->proxy) && !all_hosts_serve(r->proxy)) return false;
     return proxy_host(r->proxy) && !address_is_unreported(r);
 }
 
@@ -67,6 +102,19 @@ static void site_write(struct json_writer *w, const struct surveyed_site *site) 
     json_end_object(w);
 }
 
+static void hosts_write(struct json_writer *w, const ServiceView *proxy) {
+    member_array(w, "hosts");
+    for (size_t i = 0; i < proxy->n_copies; i++) {
+        const char *host = distinct_host(proxy, i);
+        if (!host) continue;
+        json_begin_object(w);
+        member_string(w, "host", host);
+        member_bool(w, "serving", host_serves(proxy, host));
+        json_end_object(w);
+    }
+    json_end_array(w);
+}
+
 static void report_print_json(const struct report *r) {
     const struct survey *s = &r->survey;
     struct json_writer w;
@@ -78,6 +126,8 @@ static void report_print_json(const struct report *r) {
     member_string(&w, "status", r->proxy->services[0]->status);
     if (proxy_host(r->proxy)) member_string(&w, "host", proxy_host(r->proxy));
     member_bool(&w, "failover", spec_has_failover(service_wanted(r->proxy).spec));
+    member_string(&w, "kind", is_on_every_host(r->proxy) ? "every-host" : "single");
+    hosts_write(&w, r->proxy);
     member_array(&w, "floating_ips");
     for (size_t i = 0; i < s->status->n_floating_ips; i++)
         json_message(&w, &s->status->floating_ips[i]->base, 0);
@@ -133,7 +183,7 @@ static void sites_print(const struct service_client *c, const struct survey *s) 
     if (!s->site_count) return;
     putchar('\n');
     list_print(OUTPUT_TABLE, columns, rows, s->site_count, NULL);
-    if (!all_work) service_say(c, "To find the cause, run conclave doctor and conclave logs " PROXY_SERVICE);
+    if (!all_work) service_say(c, "To find the cause, run conclave site ls and conclave logs " PROXY_SERVICE);
 }
 
 static void advice_print(const struct service_client *c, Conclave__Admin__Alarm *const *alarms, size_t count) {
@@ -142,10 +192,22 @@ static void advice_print(const struct service_client *c, Conclave__Admin__Alarm 
             service_say(c, "Problem:  %s; %s", alarms[i]->text, alarms[i]->next);
 }
 
+static void hosts_print(const struct service_client *c, const ServiceView *proxy) {
+    for (size_t i = 0; i < proxy->n_copies; i++) {
+        const char *host = distinct_host(proxy, i);
+        if (host && host_serves(proxy, host))
+            service_say(c, "Proxy:    running on %s", host);
+        else if (host)
+            service_say(c, "Proxy:    not serving on %s; see conclave why " PROXY_SERVICE, host);
+    }
+}
+
 static void report_print(const struct service_client *c, const struct report *r) {
     const Conclave__Admin__Status *status = r->survey.status;
     const char *host = proxy_host(r->proxy);
-    if (host)
+    if (host && is_on_every_host(r->proxy))
+        hosts_print(c, r->proxy);
+    else if (host)
         service_say(c, "Proxy:    running on %s, %s failover", host,
                     spec_has_failover(service_wanted(r->proxy).spec) ? "with" : "without");
     else

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Prepares examples/proxy. A deployed proxy keeps its specification, which its user may have edited, and receives only
- * the given settings, the current CA and failover. */
+ * Prepares examples/proxy. A deployed proxy keeps its specification, which its user may have edited. Without --update
+ * or --every-host, it receives only the given settings, the current CA and failover. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/whole_file.h"
 #include "cli/access/user.h"
 #include "cli/client/connection.h"
 #include "cli/cluster/survey.h"
@@ -17,34 +18,9 @@
 #include "services/spec/spec_failover.h"
 #include "services/spec/spec_secrets.h"
 
-#define PROXY_USER        "proxy"
-#define TOKEN_SECRET      "proxy-token"
-#define ENDPOINT_VARIABLE "TRAEFIK_PROVIDERS_HTTP_ENDPOINT"
-#define ACME_CA_TARGET    "/acme-ca.pem"
-
-typedef Conclave__Services__Spec Spec;
-
-/* Returns a copy of an array of pointers, with room for one more. */
-static void *pointers_grow(struct arena *arena, const void *items, size_t count) {
-    void *grown = arena_alloc(arena, (count + 1) * sizeof(void *));
-    CHECK(grown);
-    return count ? memcpy(grown, items, count * sizeof(void *)) : grown;
-}
-
-static void variable_set(struct arena *arena, Spec *spec, const char *name, const char *value) {
-    Conclave__Services__Pair *pair = arena_alloc(arena, sizeof *pair);
-    CHECK(pair);
-    conclave__services__pair__init(pair);
-    pair->key = (char *)name;
-    pair->value = arena_strndup(arena, value, strlen(value));
-    CHECK(pair->value);
-    size_t i = 0;
-    while (i < spec->n_environment && strcmp(spec->environment[i]->key, name) != 0)
-        i++;
-    spec->environment = pointers_grow(arena, spec->environment, spec->n_environment);
-    spec->environment[i] = pair;
-    if (i == spec->n_environment) spec->n_environment++;
-}
+#define PROXY_USER          "proxy"
+#define FILE_PROVIDER_LEVEL 6
+#define ACME_CA_BYTES_MAX   131072
 
 static Conclave__Services__SecretUse *acme_ca_of(const Spec *spec) {
     for (size_t i = 0; i < spec->n_configs; i++)
@@ -52,31 +28,27 @@ static Conclave__Services__SecretUse *acme_ca_of(const Spec *spec) {
     return NULL;
 }
 
-static void settings_apply(struct arena *arena, const struct traefik_settings *settings, const Spec *example,
-                           Spec *spec) {
-    if (settings->image) spec->image = (char *)settings->image;
-    if (settings->acme_server)
-        variable_set(arena, spec, "TRAEFIK_CERTIFICATESRESOLVERS_LE_ACME_CASERVER", settings->acme_server);
+static void resolver_configure(struct arena *arena, const struct traefik_settings *settings, const Spec *example,
+                               Spec *spec) {
+    if (settings->acme_server) variable_set(arena, spec, RESOLVER_VARIABLE("CASERVER"), settings->acme_server);
+    if (settings->acme_email) variable_set(arena, spec, RESOLVER_VARIABLE("EMAIL"), settings->acme_email);
     if (!settings->acme_ca) return;
-    variable_set(arena, spec, "LEGO_CA_CERTIFICATES", ACME_CA_TARGET);
+    variable_set(arena, spec, ACME_CA_VARIABLE, ACME_CA_TARGET);
     if (acme_ca_of(spec)) return;
     spec->configs = pointers_grow(arena, spec->configs, spec->n_configs);
     spec->configs[spec->n_configs++] = acme_ca_of(example);
 }
 
 /* The example assumes the default port of the API. */
-static int endpoint_set(struct service_client *c, Spec *spec) {
-    const Conclave__Admin__Status *status = NULL;
+static void endpoint_set(struct service_client *c, const Conclave__Admin__Status *status, Spec *spec) {
     struct address leader;
     char url[100];
-    if (api_read(&c->o, API(get_status, &status), 15000, &c->arena, &c->err)) return c->err.code;
-    if (!status->leader || !status->leader->http || address_parse(status->leader->http, 0, 0, &leader, NULL)) return 0;
+    if (!status->leader || !status->leader->http || address_parse(status->leader->http, 0, 0, &leader, NULL)) return;
     const char *example = example_variable(spec, ENDPOINT_VARIABLE), *port = strrchr(example, ':');
     CHECK(port);
     (void)snprintf(url, sizeof url, "%.*s:%u%s", (int)(port - example), example, leader.port,
                    port + strcspn(port, "/"));
     variable_set(&c->arena, spec, ENDPOINT_VARIABLE, url);
-    return 0;
 }
 
 /* Omits the secrets, which may not exist yet. */
@@ -180,23 +152,41 @@ static int backup_settings_reset(struct example *e) {
     return rc;
 }
 
-static int adopt(struct example *e, const struct traefik_settings *settings, struct compose_service *service) {
+static bool converts(const struct example *e, const struct traefik_settings *settings) {
+    return settings->every_host && e->stored && spec_proxy_delivery(e->stored) != PROXY_GETS_CERTIFICATES;
+}
+
+static bool changes_spec(const struct example *e, const struct traefik_settings *s) {
+    bool configures_resolver = !s->every_host && (s->acme_server || s->acme_ca || s->acme_email);
+    return s->image || s->hosts || s->trust.count || s->update || configures_resolver || converts(e, s);
+}
+
+/* Replaces the example's specification with the deployed one, and migrates that if the flags ask for it. */
+static int spec_adopt(struct example *e, const struct traefik_settings *settings, const Spec *example,
+                      struct compose_service *service) {
+    struct migration migration = {.e = e, .example = example, .spec = service->spec};
+    e->up.no_recreate = has_shipped_directory(e->stored);
+    if (e->up.no_recreate && changes_spec(e, settings))
+        return err_set(&e->client.err, ERR_EXISTS,
+                       "the proxy mounts a directory from its Compose project; change it with conclave up instead");
+    *service->spec = *e->stored;
+    service->has_count = service->restart_implied = false;
+    int rc = settings->update || converts(e, settings) ? migration_apply(&migration) : 0;
+    if (rc == 0 && converts(e, settings)) rc = conversion_apply(&migration, settings->hosts != NULL);
+    if (rc == 0) rc = migration_end(&migration, converts(e, settings) ? "--every-host" : "--update");
+    if (rc == 0 && settings->update && !settings->image) image_update(e, example, service->spec);
+    return rc || e->up.no_recreate ? rc : values_check(e, service->spec);
+}
+
+static int single_adopt(struct example *e, const struct traefik_settings *settings, struct compose_service *service) {
     struct service_client *c = &e->client;
     const Spec example = *service->spec;
     if (settings->no_failover && spec_has_failover(e->stored))
         return err_set(&c->err, ERR_EXISTS,
                        "the proxy already has failover; to turn it off, deploy examples/proxy with no-failover.yaml");
-    e->up.no_recreate = has_shipped_directory(e->stored);
-    if (e->up.no_recreate && (settings->image || settings->acme_server || settings->acme_ca))
-        return err_set(&c->err, ERR_EXISTS,
-                       "the proxy mounts a directory from its Compose project; change it with conclave up instead");
-    int rc = e->up.no_recreate ? 0 : values_check(e, e->stored);
-    if (rc) return rc;
-    *service->spec = *e->stored;
-    service->has_count = service->restart_implied = false;
-    settings_apply(&c->arena, settings, &example, service->spec);
-    if (settings->image && (!e->stored->image || strcmp(settings->image, e->stored->image) != 0))
-        rc = owner_check_image(&e->owner, settings->image);
+    int rc = spec_adopt(e, settings, &example, service);
+    if (rc == 0) rc = settings_apply(e, settings, service->spec);
+    if (rc == 0) resolver_configure(&c->arena, settings, &example, service->spec);
     if (rc || settings->no_failover || spec_has_failover(e->stored)) return rc;
     bool has_own_storage =
         e->up.no_recreate || e->stored->n_replicated || e->stored->n_storage || !mounts_volumes_of(e->stored, &example);
@@ -224,33 +214,92 @@ int traefik_certificates_retry(struct example *e) {
     return rc ? rc : service_wait(c, &e->up.waiting, &awaited, 1);
 }
 
-int traefik_prepare(struct example *e, const struct traefik_settings *settings) {
+static int single_prepare(struct example *e, const struct traefik_settings *settings,
+                          const Conclave__Admin__Status *status, const Conclave__Admin__Principals *users) {
     struct service_client *c = &e->client;
     struct compose_service *service = NULL;
-    const Conclave__Admin__Principals *users = NULL;
-    if (service_get(c, API(list_users, &users))) return c->err.code; /* Only administrators get further. */
-    if (!getenv("CONCLAVE_CA_PEM") && !connection_ca_pem())
-        return err_set(&c->err, ERR_EXISTS,
-                       "the proxy requires a cluster with TLS; create one with conclave init, or pass its CA "
-                       "certificate with --ca");
+    const bool polls = status->level < FILE_PROVIDER_LEVEL;
+    if (settings->hosts || settings->acme_order_limit)
+        return err_set(&c->err, ERR_INVALID, "--hosts and --acme-order-limit require --every-host");
     example_file_add(e, "compose.yaml");
+    if (polls) example_file_add(e, "polling.yaml");
     if (settings->acme_ca) {
         if (example_path_export(e, "ACME_CA_FILE", settings->acme_ca)) return c->err.code;
         example_file_add(e, "acme-ca.yaml");
     }
     int rc = example_read(e, &service);
     if (rc) return rc;
-    if (e->stored) return adopt(e, settings, service);
+    if (polls && (settings->update || !e->stored))
+        service_note(c, "the proxy polls the masters, because the cluster is below feature level 6; after the upgrade, "
+                        "run conclave proxy up --update");
+    if (e->stored) return single_adopt(e, settings, service);
     const Spec example = *service->spec;
     service->spec->failover = NULL;
     service->spec->n_replicated = 0;
-    settings_apply(&c->arena, settings, &example, service->spec);
+    resolver_configure(&c->arena, settings, &example, service->spec);
+    if (polls) endpoint_set(c, status, service->spec);
     rc = values_check(e, service->spec);
-    if (rc == 0) rc = owner_check_image(&e->owner, service->spec->image);
+    if (rc == 0) rc = settings_apply(e, settings, service->spec);
     if (rc == 0) rc = owner_check_volume(&e->owner, PROXY_VOLUME);
-    if (rc == 0) rc = endpoint_set(c, service->spec);
     if (rc == 0)
         rc = settings->no_failover ? dry_run(e, *service, service->spec) : failover_enable(e, &example, service);
     if (rc == 0) rc = backup_settings_reset(e);
     return rc ? rc : token_create(c, users);
+}
+
+/* ---- the proxy on every host ---- */
+
+static int acme_settings_store(struct example *e, const struct traefik_settings *settings) {
+    struct service_client *c = &e->client;
+    Conclave__Sites__Acme acme = CONCLAVE__SITES__ACME__INIT;
+    acme.server = (char *)settings->acme_server;
+    acme.email = (char *)settings->acme_email;
+    acme.has_order_limit = settings->acme_order_limit > 0;
+    acme.order_limit = (uint32_t)settings->acme_order_limit;
+    if (settings->acme_ca) {
+        acme.ca = arena_alloc(&c->arena, ACME_CA_BYTES_MAX);
+        CHECK(acme.ca);
+        if (whole_file_read(settings->acme_ca, acme.ca, ACME_CA_BYTES_MAX, &c->err)) return c->err.code;
+    }
+    if (converts(e, settings) && conversion_acme_read(e, &acme)) return c->err.code;
+    if (!acme.server && !acme.email && !acme.ca && !acme.has_order_limit) return 0;
+    return service_post(c, API_BODY(set_acme_settings, &acme, NULL), NULL);
+}
+
+/* The single proxy serves until the deployment, and ignores what is stored before it. So the command can be interrupted
+ * at any point, and repeated. */
+static int every_host_prepare(struct example *e, const struct traefik_settings *settings,
+                              const Conclave__Admin__Status *status) {
+    struct compose_service *service = NULL;
+    if (status->level < FILE_PROVIDER_LEVEL)
+        return err_set(&e->client.err, ERR_EXISTS,
+                       "--every-host requires feature level 6, but the cluster is at level %u; upgrade all hosts, then "
+                       "see conclave upgrade check",
+                       status->level);
+    CHECK(unsetenv("PROXY_HOSTS") == 0);
+    example_file_add(e, "every-host.yaml");
+    int rc = converts(e, settings) ? conversion_ports_add(e) : 0;
+    if (rc == 0) rc = example_read(e, &service);
+    if (rc) return rc;
+    const Spec example = *service->spec;
+    if (e->stored) rc = spec_adopt(e, settings, &example, service);
+    if (rc == 0) rc = settings_apply(e, settings, service->spec);
+    if (rc == 0 && (settings->hosts || !e->stored || converts(e, settings)))
+        rc = hosts_select(e, status, settings->hosts, service->spec);
+    if (rc == 0 && !e->up.no_recreate) rc = dry_run(e, *service, service->spec);
+    if (rc == 0) rc = acme_settings_store(e, settings);
+    return rc == 0 && converts(e, settings) ? acme_storage_import(e) : rc;
+}
+
+int traefik_prepare(struct example *e, const struct traefik_settings *settings) {
+    struct service_client *c = &e->client;
+    const Conclave__Admin__Principals *users = NULL;
+    const Conclave__Admin__Status *status = NULL;
+    if (service_get(c, API(list_users, &users))) return c->err.code; /* Only administrators get further. */
+    if (api_read(&c->o, API(get_status, &status), 15000, &c->arena, &c->err)) return c->err.code;
+    if (!getenv("CONCLAVE_CA_PEM") && !connection_ca_pem())
+        return err_set(&c->err, ERR_EXISTS,
+                       "the proxy requires a cluster with TLS; create one with conclave init, or pass its CA "
+                       "certificate with --ca");
+    return settings->every_host ? every_host_prepare(e, settings, status) : single_prepare(e, settings, status, users);
 }

@@ -2,10 +2,10 @@
  * conclave proxy up. Both stacks are read before either is deployed, so that an invalid flag changes nothing. */
 #include <fcntl.h>
 #include <limits.h>
-#include <string.h>
 
 #include "agent/common/tree.h"
 #include "cli/proxy/proxy.h"
+#include "services/spec/authority.h"
 
 struct proxy_up {
     struct options o;
@@ -32,20 +32,21 @@ static int stacks_deploy(struct proxy_up *u, const char *directory) {
     u->proxy.directory = u->address.directory = directory;
     u->proxy.up.waiting = u->address.up.waiting = u->waiting;
     u->proxy.owner.adopts = u->address.owner.adopts = u->adopts;
+    int rc = example_begin(&u->proxy, &u->o, "proxy", PROXY_SERVICE);
+    if (rc) return example_end(&u->proxy, rc);
+    u->traefik.every_host |= u->proxy.stored && spec_proxy_delivery(u->proxy.stored) == PROXY_GETS_CERTIFICATES;
+    u->floating.every_host = u->traefik.every_host;
     int address_rc = example_begin(&u->address, &u->o, "floating-ip", ADDRESS_SERVICE);
     if (address_rc == 0) address_rc = address_prepare(&u->address, &u->floating, &has_address);
-    if (address_rc) return example_end(&u->address, address_rc);
-
-    int rc = example_begin(&u->proxy, &u->o, "proxy", PROXY_SERVICE);
-    if (rc == 0) rc = traefik_prepare(&u->proxy, &u->traefik);
-    const uint64_t working = rc == 0 && has_address ? address_working_revision(&u->address) : 0;
+    if (address_rc == 0) rc = traefik_prepare(&u->proxy, &u->traefik);
+    const uint64_t working = rc == 0 && address_rc == 0 && has_address ? address_working_revision(&u->address) : 0;
     /* Traefik requests its certificates as it starts, so the address comes first. */
-    if (rc == 0 && has_address) address_rc = example_deploy(&u->address);
+    if (rc == 0 && address_rc == 0 && has_address) address_rc = example_deploy(&u->address);
     if (rc == 0 && address_rc == 0) rc = example_deploy(&u->proxy);
     if (rc == 0 && address_rc == 0 && has_address && !u->waiting.detach) {
         address_rc = address_await(&u->address);
         if (address_rc == ERR_IO && working) address_restore(&u->address, working);
-        if (address_rc == 0 && !u->proxy.before) rc = traefik_certificates_retry(&u->proxy);
+        if (address_rc == 0 && !u->proxy.before && !u->traefik.every_host) rc = traefik_certificates_retry(&u->proxy);
     }
     if (rc == 0 && address_rc == 0) result_print(&u->proxy);
     int status = example_end(&u->proxy, rc), address_status = example_end(&u->address, address_rc);
@@ -53,15 +54,26 @@ static int stacks_deploy(struct proxy_up *u, const char *directory) {
 }
 
 CLI_COMMAND("proxy", "up", proxy_up_main, .help = "deploy the HTTPS proxy, optionally with a floating IP address",
-            .about = "Deploys Traefik with its user and secret, and with failover if two machines have DRBD.\n"
-                     "An existing proxy or address keeps every setting that you do not specify.",
-            .examples = "conclave proxy up\n"
-                        "conclave proxy up --address 203.0.113.10\n");
+            .about =
+                "With --every-host, Traefik runs on each master's host, and the cluster manages the certificates.\n"
+                "Otherwise, a single Traefik keeps them on a volume, with failover if two machines have DRBD.\n"
+                "An existing proxy or address keeps every setting that you do not specify.",
+            .examples = "conclave proxy up --every-host\n"
+                        "conclave proxy up --address 203.0.113.10\n"
+                        "conclave proxy up --update\n");
 int proxy_up_main(int argc, char **argv) {
     static struct proxy_up u;
     const struct flag table[] = {
         OPTION_FLAGS(u.o),
         WAITING_FLAGS(u.waiting),
+        {"every-host", FLAG_BOOL, &u.traefik.every_host, .value = "",
+         .help = "run a stateless proxy on several hosts, or convert the single proxy"},
+        {"hosts", FLAG_STRING, &u.traefik.hosts, 1, 0, false, "LIST",
+         "hosts of that proxy, as NAME,...; masters and all include later hosts (default: masters)"},
+        {"update", FLAG_BOOL, &u.traefik.update, .value = "",
+         .help = "give an existing proxy the current Traefik and settings"},
+        {"trust", FLAG_LIST, &u.traefik.trust, 1, 0, false, "CIDR",
+         "accept forwarded headers and the PROXY protocol from these addresses, or from none"},
         {"address", FLAG_STRING, &u.floating.address, 1, 0, false, "IP",
          "floating IPv4 address that follows the proxy"},
         {"cloud", FLAG_STRING, &u.floating.cloud, 1, 0, false, "CLOUD",
@@ -72,11 +84,15 @@ int proxy_up_main(int argc, char **argv) {
          "network interface for the address (default: the one with a route to it)"},
         {"peers", FLAG_STRING, &u.floating.peers, 1, 0, false, "LIST",
          "addresses of the hosts that take part in VRRP, as IP,... (default: all)"},
-        {"image", FLAG_STRING, &u.traefik.image, 1, 0, false, "IMAGE", "Traefik image (default: traefik:v3.7)"},
+        {"image", FLAG_STRING, &u.traefik.image, 1, 0, false, "IMAGE", "Traefik image (default: traefik:v3.8)"},
         {"acme-server", FLAG_STRING, &u.traefik.acme_server, 1, 0, false, "URL",
          "directory URL of the certificate authority (default: Let's Encrypt)"},
         {"acme-ca", FLAG_STRING, &u.traefik.acme_ca, 1, 0, false, "FILE",
          "CA certificate for verifying the ACME server"},
+        {"acme-email", FLAG_STRING, &u.traefik.acme_email, 1, 254, false, "ADDRESS",
+         "contact address for the certificate authority"},
+        {"acme-order-limit", FLAG_U64, &u.traefik.acme_order_limit, 1, 1000000, false, "N",
+         "with --every-host, the most new certificates to order in 3 hours (default: 300)"},
         {"no-failover", FLAG_BOOL, &u.traefik.no_failover, .value = "", .help = "do not replicate the certificates"},
         ADOPT_FLAG(u.adopts),
         {0}};
@@ -84,9 +100,8 @@ int proxy_up_main(int argc, char **argv) {
     struct err err = {0};
     int rest, code;
     if (options_parse(table, &u.o, argc, argv, &rest, &code)) return code;
-    if (u.traefik.acme_server && strncmp(u.traefik.acme_server, "https://", strlen("https://")) != 0)
-        (void)err_set(&err, ERR_INVALID, "invalid --acme-server: expected a URL that starts with https://");
-    if (err.code || address_settings_check(&u.floating, &err) || builder_scratch_make(directory, &err))
+    if (traefik_settings_check(&u.traefik, &err) || address_settings_check(&u.floating, &err) ||
+        builder_scratch_make(directory, &err))
         return fail(&err);
     code = examples_extract(directory, &err) ? fail(&err) : stacks_deploy(&u, directory);
     (void)tree_remove(AT_FDCWD, directory, NULL);
