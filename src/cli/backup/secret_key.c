@@ -7,15 +7,19 @@
 #include "base/owner.h"
 #include "consensus/log/disk_file.h"
 #include "scheduler/state/batches/environment.h"
+#include "scheduler/state/sites/certificates.h"
 
 #define NAMED_MAX 50
 
 void secret_key_remind(const struct state *state) {
-    if (state_secret_count(state) || state_environment_count(state))
+    const char *what = state_has_certificates(state) ? "certificates of sites" : NULL;
+    if (state_environment_count(state)) what = "batch environment variables";
+    if (state_secret_count(state)) what = "secrets";
+    if (what)
         fprintf(stderr,
                 "conclave: note: the backup contains %s, but not their encryption key; back up " DISK_KEY_FILE
                 " from a master's data directory to a separate location for use with snapshot restore --secret-key\n",
-                state_secret_count(state) ? "secrets" : "batch environment variables");
+                what);
 }
 
 int secret_key_place(const char *data_dir, struct keys *keys, struct err *err) {
@@ -44,9 +48,22 @@ static void environments_warn(const struct state *state, const struct keys *keys
                 lost);
 }
 
+static void certificates_warn(const struct state *state, const struct keys *keys) {
+    unsigned lost = 0;
+    for (const struct certificate *c = NULL; (c = certificate_after(state, c));)
+        lost += c->chain.len && !keys_find(keys, c->key_id);
+    if (lost)
+        fprintf(stderr,
+                "conclave: warning: %u certificates of sites cannot be decrypted because their key is missing: append "
+                "the saved key to " DISK_KEY_FILE
+                " in one master's data directory; otherwise, the cluster orders new ones\n",
+                lost);
+}
+
 void secret_key_warn(const struct state *state, const struct keys *keys) {
     unsigned lost = 0;
     environments_warn(state, keys);
+    certificates_warn(state, keys);
     for (const struct secret *s = NULL; (s = state_secret_next(state, s ? s->number : 0));) {
         if (!secret_is_newest(s) || keys_find(keys, s->key_id) || lost++ >= NAMED_MAX) continue;
         fprintf(stderr, "%s%s",

@@ -18,6 +18,7 @@
 #include "consensus/log/disk_file.h"
 #include "wire/protobuf.h"
 #include "scheduler/state/batches/environment.h"
+#include "scheduler/state/sites/certificates.h"
 
 #define ASK_MS      100   /* between two notes to a master that is not known to have all keys */
 #define LOOK_MS     2000  /* between two notes to the others, and between two looks at the file */
@@ -276,7 +277,7 @@ void keyring_tick(struct keyring *ring, uint64_t now_ms) {
     bool looks = now_ms >= ring->look_ms;
     if (looks) ring->look_ms = now_ms + LOOK_MS;
     if (looks && (ring->keys.count || ring->failure.code || state_secret_count(ring->lead->state) ||
-                  state_environment_count(ring->lead->state)))
+                  state_environment_count(ring->lead->state) || state_has_certificates(ring->lead->state)))
         (void)keys_merge(ring, NULL, 0);
     if (ring->keys.count && (looks || now_ms >= ring->ask_ms)) {
         ring->ask_ms = now_ms + ASK_MS;

@@ -113,6 +113,11 @@ void site_alarms_add(const struct site_context *c, const struct site_circumstanc
     struct groups groups = {.count = 0};
     if (!proxy) return;
     proxy_alarms_add(c, proxy, ret);
+    if (c->role_over_limit) {
+        alarms_add(ret, "SITE_LIMIT", 0, "remove names from its rules, or use HostRegexp with a wildcard certificate",
+                   "role %.100s has too many sites, so its newest get no checks or certificates", c->role_over_limit);
+        alarms_last_only_warns(ret);
+    }
     for (size_t i = 0; i < c->table.count; i++) {
         struct site_verdict verdict;
         site_judge(c->table.entries[i], circumstances, &verdict);

@@ -25,6 +25,8 @@ struct site_context {
     struct proxy_host *hosts;
     size_t host_count;
     struct site_table table;
+    const char *role_over_limit; /* of the plan, or NULL */
+    bool awaits_keys;            /* this new leader may still receive the keys of some certificates */
 };
 
 /* Returns NULL if the service has gone since the last tick. */

@@ -14,7 +14,6 @@
 
 #define CERTIFICATES_PER_TICK 250
 #define BYTES_PER_TICK        (2 << 20)
-#define KEYS_ARRIVAL_MS       60000 /* a new leader may still be receiving the keys of secrets */
 
 /* The limit protects the masters, which the internet reaches through this router. */
 #define CHALLENGE_ROUTE                                                                                                \
@@ -56,12 +55,6 @@ static void ca_reload(struct site_delivery *d, const char *path) {
     }
 }
 
-static bool lacks_keys(const struct leader *lead) {
-    for (const struct certificate *r = NULL; (r = certificate_after(lead->state, r));)
-        if (r->chain.len && !keys_find(keyring_keys(lead->keyring), r->key_id)) return true;
-    return false;
-}
-
 void site_delivery_follow(struct site_delivery *d, const struct site_context *c) {
     uint64_t sum = c->delivery;
     if (c->delivery == PROXY_GETS_CERTIFICATES) {
@@ -73,8 +66,7 @@ void site_delivery_follow(struct site_delivery *d, const struct site_context *c)
         }
     }
     /* The proxies keep what they have, because a file without some certificates would break working sites. */
-    bool must_wait = leader_current_for_ms(c->lead) < KEYS_ARRIVAL_MS && lacks_keys(c->lead);
-    d->wanted = must_wait ? 0 : sum << 1 | 1;
+    d->wanted = c->awaits_keys ? 0 : sum << 1 | 1;
 }
 
 static void assembly_begin(struct site_delivery *d, const struct site_context *c) {

@@ -14,9 +14,11 @@
 
 #define PASS_GAP_MS     250
 #define ORDER_MS        180000
-#define HOOK_ORDER_MS   900000 /* DNS records can take minutes to propagate */
-#define OUTAGE_PAUSE_MS 60000  /* at most, between two orders while the authority is unavailable */
-#define HOLD_MS         30000  /* until a shared limit is evaluated again for a site */
+#define HOOK_ORDER_MS   900000  /* DNS records can take minutes to propagate */
+#define OUTAGE_PAUSE_MS 60000   /* at most, between two orders while the authority is unavailable */
+#define HOLD_MS         30000   /* until a shared limit is evaluated again for a site */
+#define SETTLE_MS       1000    /* in which a result reaches the table and the proxies */
+#define REFUSAL_HOLD_MS 3600000 /* after the log has refused a result, because it would refuse the next one too */
 #define TEAM_ORDERS_MAX 6
 #define CLEANUP_MS      60000
 #define CLEANUP_RECORDS 32
@@ -67,11 +69,11 @@ static void on_result_stored(void *ctx, int status, const struct outcome *outcom
     struct order_run *run = ctx;
     if (!run->is_proposing) return; /* The term has ended. */
     struct site_entry *site = site_table_find(&run->context->table, run->name);
-    /* The table follows with the next tick. After a refusal, the next order would only be refused as well. */
-    if (site)
-        site->order_held_ms =
-            clock_mono_ms() + (status == 0 && outcome->code == OUTCOME_REFUSED ? ORDER_MS * 20 : 1000);
-    if (site) site->check_due_ms = clock_mono_ms() + 1000;
+    const bool is_refused = status == 0 && outcome->code == OUTCOME_REFUSED;
+    if (site) {
+        site->order_held_ms = clock_mono_ms() + (is_refused ? REFUSAL_HOLD_MS : SETTLE_MS);
+        site->check_due_ms = clock_mono_ms() + SETTLE_MS;
+    }
     run_release(run);
 }
 

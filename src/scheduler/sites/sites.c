@@ -20,6 +20,7 @@
 #define SERVICES_PER_MS  20   /* which lengthen that pause */
 #define REPLAN_MS        5000 /* after any change, for those that the fingerprint misses */
 #define CHOICE_MS        5000 /* because certificates expire, and keys arrive */
+#define KEYS_ARRIVAL_MS  30000
 #define PLAN_ARENA_BYTES (2 * (size_t)PROXY_FILE_BYTES_MAX)
 
 struct sites {
@@ -43,12 +44,21 @@ static bool has_key(const void *ring, const uint8_t key_id[16]) {
     return keys_find(keyring_keys(ring), key_id) != NULL;
 }
 
+static bool lacks_keys(const struct leader *lead) {
+    const struct acme_account *account = state_acme_account(lead->state);
+    for (const struct certificate *r = NULL; (r = certificate_after(lead->state, r));)
+        if (r->chain.len && !has_key(lead->keyring, r->key_id)) return true;
+    return account && account->sealed.len && !has_key(lead->keyring, account->key_id);
+}
+
 static void table_update(struct sites *s) {
     struct site_context *c = &s->context;
     const struct state *state = c->lead->state;
     const struct service *proxy = context_proxy(c);
     site_table_fill(&c->table, s->plan, state, proxy ? state_version(state, proxy->version)->created_wall_ms : 0);
     site_table_choose(&c->table, state, (struct key_check){has_key, c->lead->keyring}, clock_wall_ms());
+    c->role_over_limit = s->plan ? s->plan->role_over_limit : NULL;
+    c->awaits_keys = leader_current_for_ms(c->lead) < KEYS_ARRIVAL_MS && lacks_keys(c->lead);
     site_delivery_follow(&s->delivery, c);
     s->certificate_revision = state_certificate_revision(state);
     s->choice_ms = clock_mono_ms() + CHOICE_MS;
@@ -146,7 +156,7 @@ void sites_tick(struct sites *s, uint64_t now_ms) {
         table_update(s);
     site_delivery_tick(&s->delivery, c);
     site_checks_tick(&s->checks, c, now_ms);
-    site_orders_tick(&s->orders, c, now_ms);
+    if (!c->awaits_keys) site_orders_tick(&s->orders, c, now_ms);
 }
 
 /* ---- readers ---- */
@@ -173,8 +183,10 @@ struct site_circumstances sites_circumstances(const struct sites *s) {
 void sites_alarms(const struct sites *s, struct alarms *ret) {
     if (!s) return;
     const struct site_circumstances circumstances = sites_circumstances(s);
-    if (s->is_planned) site_alarms_add(&s->context, &circumstances, ret);
-    ret->sites_unknown |= !s->is_planned;
+    if (s->is_planned && !s->context.awaits_keys)
+        site_alarms_add(&s->context, &circumstances, ret);
+    else
+        ret->sites_unknown = true;
 }
 
 /* ---- life cycle ---- */

@@ -28,10 +28,6 @@ struct site_entry *site_table_find(const struct site_table *t, const char *name)
     return entry_of(map_get(&t->index, hash_of(name), has_name, NULL, name));
 }
 
-uint64_t role_team(const char *role) {
-    return hash64_of(role, strcspn(role, "/"));
-}
-
 const char *site_role(const struct site_entry *site, const struct state *state) {
     if (site->route_count) return site->routes[0]->role;
     const struct certificate *c = state_certificate(state, site->name);

@@ -43,7 +43,7 @@ struct site_entry {
     size_t route_count;
     const PlannedRoute *checked, *defective; /* each may be NULL */
     bool needs_certificate, needs_update;
-    uint64_t team; /* a hash of the first part of its role, because a user can create roles below its own */
+    uint64_t team; /* role_team of its owner */
 
     uint64_t certificate; /* the number of the record that it is served with, or 0 */
     bool is_covered;      /* by a supplied or wildcard certificate, so it needs no order of its own */
@@ -80,7 +80,6 @@ void site_table_done(struct site_table *t);
 struct site_entry *site_table_find(const struct site_table *t, const char *name); /* or NULL */
 /* Returns the owner of the name, or else the role that has supplied its certificate, or "". */
 const char *site_role(const struct site_entry *site, const struct state *state);
-uint64_t role_team(const char *role);
 /* Finds a name that an unprivileged user of the role must not supply a certificate for. `ret` is "" if there is none. */
 void site_table_foreign_name(const struct site_table *t, const char *names, const char *role,
                              char ret[CERTIFICATE_NAME_MAX + 1]);

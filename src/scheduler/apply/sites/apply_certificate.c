@@ -22,6 +22,17 @@ static void value_store(uint8_t key_id[16], struct bytes *sealed, const Conclave
     if (value) memcpy(key_id, value->key_id.data, 16);
 }
 
+/* Users try a staging server first, and expect real certificates once they switch. Each authority has its own limits. */
+static void certificates_reorder(struct state *state) {
+    for (const struct certificate *known = NULL; (known = certificate_after(state, known));) {
+        if (known->source == CERTIFICATE_SUPPLIED) continue;
+        struct certificate *record = certificate_change(state, known->name);
+        record->orders = record->failures = 0;
+        record->ordered_wall_ms = record->first_wall_ms = record->debt_wall_ms = 0;
+        record->requested = true;
+    }
+}
+
 enum outcome_code apply_acme_set(struct apply *a, const Conclave__Log__AcmeSet *c) {
     struct state *state = a->state;
     if (!text_fits(c->server, CERTIFICATE_TEXT_MAX) || !text_fits(c->email, CERTIFICATE_TEXT_MAX) ||
@@ -29,6 +40,8 @@ enum outcome_code apply_acme_set(struct apply *a, const Conclave__Log__AcmeSet *
         return apply_refuse(a, "An ACME setting is too long");
     if ((c->key || c->thumbprint) && (!value_valid(c->key) || !c->thumbprint))
         return apply_refuse(a, "The key of the ACME account is malformed");
+    if (c->server && state_acme_account(state) && strcmp(c->server, state_acme_account(state)->server) != 0)
+        certificates_reorder(state);
     struct acme_account *account = state_acme_account(state)
                                        ? tally_touch(state, RECORD_ACME_ACCOUNT, state->acme_account_last)
                                        : record_put(state, RECORD_ACME_ACCOUNT, ++state->acme_account_last);

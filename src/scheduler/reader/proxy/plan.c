@@ -8,8 +8,12 @@
 
 #include "conclave/site_work.pb-c.h"
 #include "scheduler/reader/proxy/traefik.h"
+#include "scheduler/state/sites/certificates.h"
 #include "wire/overlay/proxy_file.h"
 #include "wire/protobuf.h"
+
+#define TEAM_ROUTES_MAX 5000
+#define ROUTES_MAX      20000
 
 typedef Conclave__SiteWork__Plan__Route Route;
 
@@ -17,7 +21,30 @@ struct planner {
     const struct state *state;
     struct aliases aliases;
     struct buf *out;
+    size_t route_count;
+    struct map team_routes; /* their number, by the hash of the team */
+    const char *role_over_limit;
 };
+
+static bool is_any(const void *ctx, const void *key, uint64_t value) {
+    (void)ctx, (void)key, (void)value;
+    return true;
+}
+
+/* The leader goes through all sites on its own thread, so their number is limited. */
+static bool route_admit(struct planner *p, const char *role) {
+    const uint64_t team = role_team(role), count = map_get(&p->team_routes, team, is_any, NULL, NULL);
+    if (count == TEAM_ROUTES_MAX || p->route_count == ROUTES_MAX) {
+        p->role_over_limit = role;
+        return false;
+    }
+    if (count)
+        map_change(&p->team_routes, team, count, count + 1);
+    else
+        map_put(&p->team_routes, team, 1);
+    p->route_count++;
+    return true;
+}
 
 /* Concatenated messages merge, so each route is appended as a plan of its own. */
 static void route_append(struct buf *out, Route *route) {
@@ -85,7 +112,7 @@ static void on_router(void *ctx, const struct service *service, const struct pro
                        path      ? path
                        : is_http ? "/"
                                  : "");
-        route_append(p->out, &route);
+        if (route_admit(p, route.role)) route_append(p->out, &route);
     }
 }
 
@@ -98,9 +125,11 @@ void proxy_plan_write(struct json_writer *w, const struct question *q, const str
     proxy_profile_read(state_version(view->state, proxy->version)->parsed, &p.aliases.profile);
     buf_init(&file, PROXY_FILE_BYTES_MAX);
     traefik_file_write(q, view, &(struct traefik_file){&p.aliases, on_router, &p}, &file);
+    plan.role_over_limit = (char *)p.role_over_limit;
     plan.has_file = true;
     plan.file = (ProtobufCBinaryData){file.len, file.data};
     if (file.failed || protobuf_print(&plan.base, w->out)) view_fail(w);
     buf_done(&file);
     aliases_done(&p.aliases);
+    map_done(&p.team_routes);
 }

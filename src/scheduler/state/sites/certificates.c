@@ -35,8 +35,16 @@ const struct acme_account *state_acme_account(const struct state *state) {
     return slab_get(&state->acme_accounts, state->acme_account_last);
 }
 
+bool state_has_certificates(const struct state *state) {
+    return slab_count(&state->certificates) || state_acme_account(state);
+}
+
 uint64_t state_certificate_revision(const struct state *state) {
     return state->certificate_revision;
+}
+
+uint64_t role_team(const char *role) {
+    return hash64_of(role, strcspn(role, "/"));
 }
 
 bool certificate_name_valid(const char *name) {

@@ -74,8 +74,13 @@ const struct certificate *state_certificate(const struct state *state, const cha
 const struct certificate *state_certificate_numbered(const struct state *state, uint64_t number);
 const struct certificate *certificate_after(const struct state *state, const struct certificate *c); /* NULL begins */
 const struct acme_account *state_acme_account(const struct state *state);
+/* Whether the state may have private keys of sites or of the ACME account. */
+bool state_has_certificates(const struct state *state);
 /* Changes whenever a certificate record does. */
 uint64_t state_certificate_revision(const struct state *state);
+
+/* Returns a hash of the first part of a role. Limits apply to that team, because a user can create roles below its own. */
+uint64_t role_team(const char *role);
 
 /* Whether this is a lowercase DNS name, optionally with the prefix "*.". */
 bool certificate_name_valid(const char *name);
