@@ -406,24 +406,9 @@ static void profile_make(struct agent_process *a) {
     random_bytes(&a->profile.process, sizeof a->profile.process);
 }
 
-static int holdings_send(void *ctx, const Conclave__Networks__Holdings *holdings) {
+static int fabric_send(void *ctx, uint16_t type, const ProtobufCMessage *message) {
     const struct agent_process *a = ctx;
-    return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__NETWORKS_HELD,
-                            &holdings->base);
-}
-
-static int key_send(void *ctx, const Conclave__Networks__KeyHeld *held) {
-    const struct agent_process *a = ctx;
-    if (!a->uplink) return ERR_CLOSED;
-    return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__NETWORK_KEY_HELD,
-                            &held->base);
-}
-
-static int proxy_held_send(void *ctx, const Conclave__Networks__ProxyFileHeld *held) {
-    const struct agent_process *a = ctx;
-    if (!a->uplink) return ERR_CLOSED;
-    return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__PROXY_FILE_HELD,
-                            &held->base);
+    return a->uplink ? master_link_send(uplink_masters(a->uplink), LINK_BULK, type, message) : ERR_CLOSED;
 }
 
 /* An agent that advertises a name or an IPv6 address takes its host's first IPv4 address. Returns 0 without one. */
@@ -448,9 +433,7 @@ static int fabric_start(struct agent_process *a, struct err *err) {
                                      .upstream = a->config.dns ? a->config.dns_listen.host : NULL,
                                      .masters = {masters_find, a},
                                      .marks = &a->scope.marks,
-                                     .send = holdings_send,
-                                     .send_key = key_send,
-                                     .send_proxy = proxy_held_send,
+                                     .send = fabric_send,
                                      .bridge_subnet = a->config.containers.bridge_subnet,
                                      .docker_forwarding = a->config.containers.docker_forwarding,
                                      .shim_fd = runner_shim_fd,

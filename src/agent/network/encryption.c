@@ -58,7 +58,7 @@ static void report_send(struct encryption *e) {
     if (held.has_key) held.key = (ProtobufCBinaryData){TUNNEL_KEY_BYTES, e->keys.newest.public_key};
     held.generation = e->keys.generation;
     held.lack = (char *)lack_of(e);
-    (void)e->options->send_key(e->options->ctx, &held);
+    (void)e->options->send(e->options->ctx, CONCLAVE__LINK__FRAME_TYPE__NETWORK_KEY_HELD, &held.base);
 }
 
 static void on_review(uv_timer_t *timer) {

@@ -325,7 +325,7 @@ void fabric_welcome(struct fabric *f, uint32_t level) {
     arena_init(&arena, NETVIEW_ARENA_BYTES);
     Conclave__Networks__Holdings *holdings = topology_holdings(&f->topology, &arena);
     holdings->ingress = f->options.ingress;
-    (void)f->options.send(f->options.ctx, holdings);
+    (void)f->options.send(f->options.ctx, CONCLAVE__LINK__FRAME_TYPE__NETWORKS_HELD, &holdings->base);
     arena_done(&arena);
 }
 

@@ -54,9 +54,7 @@ struct fabric_options {
     const struct mark_groups *marks;   /* borrowed; NULL: the agent has no host */
     const char *bridge_subnet;         /* borrowed */
     int (*shim_fd)(const struct instance *task); /* returns a borrowed process descriptor, or -1 */
-    int (*send)(void *ctx, const Conclave__Networks__Holdings *holdings);
-    int (*send_key)(void *ctx, const Conclave__Networks__KeyHeld *held);
-    int (*send_proxy)(void *ctx, const Conclave__Networks__ProxyFileHeld *held);
+    int (*send)(void *ctx, uint16_t frame_type, const ProtobufCMessage *message); /* to the leader */
     void (*on_alarms_changed)(void *ctx);
     void *ctx;
 };

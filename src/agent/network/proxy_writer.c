@@ -44,7 +44,7 @@ static void report_send(struct proxy_writer *w) {
         digests[i] = w->parts[i].len ? proxy_file_digest(&w->parts[i]) : 0;
     held.digests = digests;
     held.n_digests = w->active ? PROXY_FILE_PARTS : 0;
-    w->owes_report = w->options->send_proxy(w->options->ctx, &held) != 0;
+    w->owes_report = w->options->send(w->options->ctx, CONCLAVE__LINK__FRAME_TYPE__PROXY_FILE_HELD, &held.base) != 0;
 }
 
 void proxy_writer_welcome(struct proxy_writer *w) {

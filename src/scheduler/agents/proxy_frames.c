@@ -13,8 +13,10 @@ _Static_assert(CAPABILITY_SERVES_PROXY == CONCLAVE__LINK__CAPABILITY__SERVES_PRO
 void link_proxy_file_take(struct link_proxy_file *file, const uint8_t *payload, size_t len, struct arena *arena) {
     const Conclave__Networks__ProxyFileHeld *held =
         protobuf_load(&conclave__networks__proxy_file_held__descriptor, payload, len, arena);
-    *file = (struct link_proxy_file){.wanted = held && held->n_digests >= PROXY_FILE_PARTS};
-    for (size_t i = 0; file->wanted && i < PROXY_FILE_PARTS; i++)
+    *file = (struct link_proxy_file){0};
+    if (!held || held->n_digests < PROXY_FILE_PARTS) return;
+    file->wanted = true;
+    for (size_t i = 0; i < PROXY_FILE_PARTS; i++)
         file->parts[i].digest = held->digests[i];
 }
 

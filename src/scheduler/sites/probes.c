@@ -183,7 +183,8 @@ static void addresses_take(struct probe *p, const struct addrinfo *list, Finding
     for (const struct addrinfo *a = list; a; a = a->ai_next)
         count++;
     ret->addresses = arena_alloc(&p->arena, (count + 1) * sizeof *ret->addresses);
-    for (const struct addrinfo *a = list; a && ret->addresses; a = a->ai_next) {
+    if (!ret->addresses) return;
+    for (const struct addrinfo *a = list; a; a = a->ai_next) {
         char text[SITE_ADDRESS_BYTES];
         if (!probe_may_contact(a->ai_addr) ||
             getnameinfo(a->ai_addr, a->ai_addrlen, text, sizeof text, NULL, 0, NI_NUMERICHOST) != 0)
@@ -191,7 +192,7 @@ static void addresses_take(struct probe *p, const struct addrinfo *list, Finding
         ret->addresses[ret->n_addresses] = arena_strndup(&p->arena, text, strlen(text));
         if (ret->addresses[ret->n_addresses]) ret->n_addresses++;
     }
-    if (ret->n_addresses) qsort(ret->addresses, ret->n_addresses, sizeof *ret->addresses, by_text);
+    qsort(ret->addresses, ret->n_addresses, sizeof *ret->addresses, by_text);
     if (ret->n_addresses > SITE_ADDRESSES_MAX) ret->n_addresses = SITE_ADDRESSES_MAX;
 }
 

@@ -80,7 +80,7 @@ void site_table_done(struct site_table *t);
 struct site_entry *site_table_find(const struct site_table *t, const char *name); /* or NULL */
 /* Returns the owner of the name, or else the role that has supplied its certificate, or "". */
 const char *site_role(const struct site_entry *site, const struct state *state);
-/* Finds a name that an unprivileged user of the role must not supply a certificate for. `ret` is "" if there is none. */
+/* Finds a name for which an unprivileged user of the role must not supply a certificate, or writes "". */
 void site_table_foreign_name(const struct site_table *t, const char *names, const char *role,
                              char ret[CERTIFICATE_NAME_MAX + 1]);
 

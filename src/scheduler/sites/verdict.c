@@ -238,10 +238,8 @@ static void unused_judge(const struct judgement *j) {
 }
 
 void site_judge(const struct site_entry *site, const struct site_circumstances *c, struct site_verdict *ret) {
+    *ret = (struct site_verdict){0};
     const struct judgement j = {site, c, site_certificate_of(site, c), c->delivery == PROXY_GETS_CERTIFICATES, ret};
-    ret->code = NULL;
-    ret->outage = ret->alerts = false;
-    *ret->note = '\0';
     if (!site->route_count)
         unused_judge(&j);
     else

@@ -22,7 +22,7 @@ static void value_store(uint8_t key_id[16], struct bytes *sealed, const Conclave
     if (value) memcpy(key_id, value->key_id.data, 16);
 }
 
-/* Users try a staging server first, and expect real certificates once they switch. Each authority has its own limits. */
+/* Users try a staging server first, and expect real certificates after the switch. Each server has its own limits. */
 static void certificates_reorder(struct state *state) {
     for (const struct certificate *known = NULL; (known = certificate_after(state, known));) {
         if (known->source == CERTIFICATE_SUPPLIED) continue;

@@ -79,7 +79,7 @@ bool state_has_certificates(const struct state *state);
 /* Changes whenever a certificate record does. */
 uint64_t state_certificate_revision(const struct state *state);
 
-/* Returns a hash of the first part of a role. Limits apply to that team, because a user can create roles below its own. */
+/* Returns a hash of a role's first part. Limits apply to that team, because a user can create roles below its own. */
 uint64_t role_team(const char *role);
 
 /* Whether this is a lowercase DNS name, optionally with the prefix "*.". */
