@@ -182,8 +182,8 @@ static void failure_set(Issue *issue, Conclave__SiteWork__Issue__Failure failure
 
 void acme_client_explain(const char *output, struct arena *arena, Issue *ret) {
     const char *hook = last_of(output, HOOK_FAILED), *detail = last_of(output, DETAIL_KEY);
-    const char *transfer = last_of(output, "\n" ACME_PROGRAM ": curl_"),
-               *line = last_of(output, "\n" ACME_PROGRAM ": ");
+    const char *transfer = last_of(output, "curl_post: POST "), *line = last_of(output, "\n" ACME_PROGRAM ": ");
+    if (!transfer) transfer = last_of(output, "curl_get: GET ");
     const char *reason = transfer ? strstr(transfer, "failed: ") : NULL;
     const bool has_ordered = strstr(output, "creating new order") && !strstr(output, "error:serverInternal");
     if (hook)

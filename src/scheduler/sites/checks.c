@@ -209,7 +209,8 @@ static void dns_take(struct site_findings *f, const Finding *finding) {
         (void)snprintf(f->addresses[f->address_count], SITE_ADDRESS_BYTES, "%s", finding->addresses[f->address_count]);
     f->dns = dns;
     f->has_reached |= dns == SITE_DNS(CLUSTER);
-    f->failed_lookups = dns == SITE_DNS(ELSEWHERE) || dns == SITE_DNS(UNRESOLVED) ? f->failed_lookups + 1 : 0;
+    bool has_failed = dns == SITE_DNS(UNKNOWN) ? f->has_reached : dns != SITE_DNS(CLUSTER);
+    f->failed_lookups = has_failed ? f->failed_lookups + 1 : 0;
 }
 
 static uint64_t check_interval(const struct site_context *c, const struct site_entry *site) {

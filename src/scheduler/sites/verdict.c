@@ -227,6 +227,17 @@ static bool dns_judge(const struct judgement *j) {
     return true;
 }
 
+/* Silence alone proves nothing, because of NAT. It counts only where this leader has had answers before. */
+static bool silence_judge(const struct judgement *j) {
+    const struct site_findings *f = &j->site->findings;
+    if (f->dns != SITE_DNS(UNKNOWN) || f->failed_lookups < SITE_FAILED_CHECKS || !j->circumstances->proxy_serves)
+        return false;
+    problem_set(j, "SITE_DNS_CHANGED", false);
+    SAY(j->verdict->text, NAME " points to %s, where the proxy no longer answers", j->site->name, f->addresses[0]);
+    SAY(j->verdict->next, "check the DNS record, and which hosts have the proxy with conclave proxy status");
+    return true;
+}
+
 static void unused_judge(const struct judgement *j) {
     const struct certificate *record = state_certificate(j->circumstances->state, j->site->name);
     if (!j->is_managed)
@@ -244,7 +255,8 @@ void site_judge(const struct site_entry *site, const struct site_circumstances *
         unused_judge(&j);
     else
         (void)(expiry_judge(&j, CERTIFICATE_EXPIRED) || missing_judge(&j) || delivery_judge(&j) || response_judge(&j) ||
-               expiry_judge(&j, CERTIFICATE_EXPIRING) || route_judge(&j) || dns_judge(&j) || service_judge(&j));
+               expiry_judge(&j, CERTIFICATE_EXPIRING) || route_judge(&j) || dns_judge(&j) || silence_judge(&j) ||
+               service_judge(&j));
     if (site->is_withheld)
         SAY(ret->note, "its supplied certificate is not served, because it also has a name of another role");
 }

@@ -210,17 +210,11 @@ static int points_send(void *ctx, const Conclave__PointLink__Report *report) {
 }
 
 /* An agent's capabilities reach the log with its list of volumes, which is empty if it has none. */
-static int holdings_send(void *ctx, const Conclave__Networks__Holdings *holdings) {
+static int fabric_send(void *ctx, uint16_t type, const ProtobufCMessage *message) {
     const struct sim_agent *a = ctx;
-    if (a->volumes == NULL) (void)volumes_send(ctx, &(Conclave__Link__Volumes)CONCLAVE__LINK__VOLUMES__INIT);
-    return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__NETWORKS_HELD,
-                            &holdings->base);
-}
-
-static int key_send(void *ctx, const Conclave__Networks__KeyHeld *held) {
-    const struct sim_agent *a = ctx;
-    return master_link_send(uplink_masters(a->uplink), LINK_BULK, CONCLAVE__LINK__FRAME_TYPE__NETWORK_KEY_HELD,
-                            &held->base);
+    if (type == CONCLAVE__LINK__FRAME_TYPE__NETWORKS_HELD && a->volumes == NULL)
+        (void)volumes_send(ctx, &(Conclave__Link__Volumes)CONCLAVE__LINK__VOLUMES__INIT);
+    return master_link_send(uplink_masters(a->uplink), LINK_BULK, type, message);
 }
 
 static bool volumes_obey(void *ctx, const Conclave__Link__Fence *fence) {
@@ -310,7 +304,7 @@ static int parts_open(struct sim_agent *a, struct machine *m, struct err *err) {
     if (rc != 0) return rc;
     struct net *net = net_open(loop);
     strays_look(a, m);
-    struct fabric_options fabric = {.send = holdings_send, .send_key = key_send, .ctx = a};
+    struct fabric_options fabric = {.send = fabric_send, .ctx = a};
     CHECK(ipv4_parse(m->h->address, strcspn(m->h->address, ":"), &fabric.host));
     if (networks_wanted(m->h->c) || m->h->c->failover != NULL) a->fabric = fabric_open(&fabric);
     if (m->h->c->health != NULL) stall_timer_start(a, loop);

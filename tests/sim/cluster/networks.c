@@ -44,7 +44,8 @@ struct fabric *fabric_open(const struct fabric_options *options) {
 
 /* It is a machine without a tunnel, which needs no key. */
 static void key_report(struct fabric *f) {
-    (void)f->options.send_key(f->options.ctx, &(Conclave__Networks__KeyHeld)CONCLAVE__NETWORKS__KEY_HELD__INIT);
+    const Conclave__Networks__KeyHeld held = CONCLAVE__NETWORKS__KEY_HELD__INIT;
+    (void)f->options.send(f->options.ctx, CONCLAVE__LINK__FRAME_TYPE__NETWORK_KEY_HELD, &held.base);
 }
 
 int fabric_key_order_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err) {
@@ -58,11 +59,18 @@ int fabric_storage_take(struct fabric *f, const uint8_t *payload, size_t len, st
     return 0;
 }
 
+int fabric_proxy_piece_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err) {
+    (void)f, (void)payload, (void)len;
+    return err_set(err, ERR_INVALID, "no simulated service has the key x-proxy");
+}
+
 void fabric_welcome(struct fabric *f, uint32_t level) {
     struct arena arena;
     if (level >= ENCRYPTION_LEVEL) key_report(f);
     arena_init(&arena, NETVIEW_ARENA_BYTES);
-    if (level >= NETWORKS_LEVEL) (void)f->options.send(f->options.ctx, topology_holdings(&f->topology, &arena));
+    if (level >= NETWORKS_LEVEL)
+        (void)f->options.send(f->options.ctx, CONCLAVE__LINK__FRAME_TYPE__NETWORKS_HELD,
+                              &topology_holdings(&f->topology, &arena)->base);
     arena_done(&arena);
 }
 
