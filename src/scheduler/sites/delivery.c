@@ -86,14 +86,18 @@ static void assembly_begin(struct site_delivery *d, const struct site_context *c
     (void)buf_append_str(&d->next, "}}}");
 }
 
+/* Several names can share a certificate, and Traefik 3.7.1 logs a repeated entry with its private key. So the name
+ * precedes the PEM text, where it is ignored. */
 static void certificate_append(struct site_delivery *d, const struct leader *lead, const struct certificate *r) {
     struct arena arena;
     arena_init(&arena, SITES_ARENA_BYTES);
     const ProtobufCBinaryData key =
         value_open(lead->keyring, (struct value_label){SEALED_SITE_KEY, r->name}, r->key_id, r->sealed, &arena);
-    if (key.data) {
+    char *chain = arena_alloc(&arena, strlen(r->name) + 1 + r->chain.len);
+    if (key.data && chain) {
+        const char *end = mempcpy(stpcpy(stpcpy(chain, r->name), "\n"), r->chain.data, r->chain.len);
         (void)buf_printf(&d->next, "%s\n{\"certFile\":", d->next_count++ ? "," : ",\"tls\":{\"certificates\":[");
-        (void)json_append_string(&d->next, (const char *)r->chain.data, r->chain.len);
+        (void)json_append_string(&d->next, chain, (size_t)(end - chain));
         (void)buf_append_str(&d->next, ",\"keyFile\":");
         (void)json_append_string(&d->next, (const char *)key.data, key.len);
         (void)buf_append_byte(&d->next, '}');
