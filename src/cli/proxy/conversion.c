@@ -1,6 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Converts the single proxy into the proxy on every host. The volume, the resolver and the way of publishing ports
- * change. All other edits stay. */
+ * change. All other edits stay.
+ *
+ * The scheduler proves a new version with one copy before it starts others, and a `mode: host` port serves only its own
+ * host. A single update would therefore leave the other hosts without a proxy. So there are three, and the sites work
+ * after each of them:
+ *   1. One copy serves the cluster's certificates without a volume. All hosts still forward their ports to it.
+ *   2. Each selected host gets a copy.
+ *   3. Each copy takes the ports of its own host. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +19,7 @@
 #include "services/spec/spec_networks.h"
 
 #define PORTS_FILE       "ports.yaml"
+#define INTERIM_DRAIN_MS 1000 /* for the copies of the first two updates */
 #define RESOLVERS_PREFIX "TRAEFIK_CERTIFICATESRESOLVERS_"
 
 int conversion_ports_add(struct example *e) {
@@ -110,7 +118,7 @@ static void file_remove(struct migration *m, Conclave__Services__SecretUse ***us
     *count = kept_count;
 }
 
-/* ---- placement, ports and updates ---- */
+/* ---- placement and updates ---- */
 
 static void placement_convert(struct migration *m, bool has_hosts) {
     Spec *spec = m->spec;
@@ -121,17 +129,8 @@ static void placement_convert(struct migration *m, bool has_hosts) {
         if (spec_public_port(spec, i).address)
             migration_obstacle(m, "the host address of port %u", spec_public_port(spec, i).port);
     spec->n_constraints = spec->n_rules = 0;
-    spec->has_global = spec->global = true;
-    spec->has_max_per_machine = false;
-    spec->max_per_machine = 0;
-    spec->public_ports = example->public_ports;
-    spec->n_public_ports = example->n_public_ports;
-    spec->port_names = example->port_names;
-    spec->n_port_names = example->n_port_names;
-    spec->has_ports_local = example->has_ports_local;
-    spec->ports_local = example->ports_local;
-    spec->has_drain_ms = example->has_drain_ms;
-    spec->drain_ms = example->drain_ms;
+    spec->has_drain_ms = true;
+    spec->drain_ms = INTERIM_DRAIN_MS;
     spec->update = example->update;
     spec->rollback = example->rollback;
 }
@@ -139,12 +138,13 @@ static void placement_convert(struct migration *m, bool has_hosts) {
 /* Only the example's check shows that Traefik has loaded the routes. */
 static void health_convert(struct migration *m) {
     const char *port = strrchr(example_variable(m->spec, "TRAEFIK_ENTRYPOINTS_CONCLAVE_ADDRESS"), ':');
-    if (m->spec->health) service_note(&m->e->client, "the proxy's health check is replaced with the built-in one");
+    if (m->spec->health && !m->spec->health->of_image)
+        service_note(&m->e->client, "the proxy's health check is replaced with the built-in one");
     m->spec->health = m->example->health;
     if (port) m->spec->health->port = (uint32_t)strtoul(port + 1, NULL, 10);
 }
 
-int conversion_apply(struct migration *m, bool has_hosts) {
+void conversion_begin(struct migration *m, bool has_hosts) {
     Spec *spec = m->spec;
     spec->proxy = m->example->proxy;
     script_lines_remove(&m->e->client.arena, spec, "sleep 2\n");
@@ -155,5 +155,30 @@ int conversion_apply(struct migration *m, bool has_hosts) {
     file_remove(m, &spec->configs, &spec->n_configs, ACME_CA_TARGET);
     placement_convert(m, has_hosts);
     health_convert(m);
-    return 0;
+}
+
+bool conversion_is_complete(const Spec *spec) {
+    return spec_proxy_delivery(spec) == PROXY_GETS_CERTIFICATES && spec->global && !spec->n_public_ports;
+}
+
+void conversion_continue(struct arena *arena, const Spec *example, Spec *spec) {
+    if (spec->global) {
+        spec->n_public_ports = 0;
+        spec->port_names = example->port_names;
+        spec->n_port_names = example->n_port_names;
+        spec->has_ports_local = spec->ports_local = true;
+        spec->has_drain_ms = example->has_drain_ms;
+        spec->drain_ms = example->drain_ms;
+        spec->update = example->update;
+        return;
+    }
+    spec->has_global = spec->global = true;
+    spec->has_max_per_machine = false;
+    spec->max_per_machine = 0;
+    /* The first update has proven this configuration, so its copies need no monitoring. */
+    spec->update = arena_alloc(arena, sizeof *spec->update);
+    CHECK(spec->update);
+    *spec->update = *example->update;
+    spec->update->has_monitor_ms = true;
+    spec->update->monitor_ms = 0;
 }

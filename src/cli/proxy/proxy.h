@@ -82,11 +82,12 @@ struct traefik_settings {
     const char *image, *hosts, *acme_server, *acme_ca, *acme_email;
     uint64_t acme_order_limit; /* 0: not given */
     struct flag_list trust;
-    bool every_host; /* the proxy is, or is becoming, the proxy on every host */
-    bool update, no_failover;
+    bool every_host, update, no_failover;
 };
 
 int traefik_settings_check(const struct traefik_settings *settings, struct err *err);
+/* Whether the proxy is, or is becoming, the proxy on every host. */
+bool traefik_is_every_host(const struct example *e, const struct traefik_settings *settings);
 /* Reads the stack. Once the masters accept it, this also stores what the proxy needs before it starts: its user and
  * secret, or the ACME settings and the certificates. */
 int traefik_prepare(struct example *e, const struct traefik_settings *settings);
@@ -130,8 +131,11 @@ void script_lines_remove(struct arena *arena, Spec *spec, const char *prefix);
 
 /* Adds a file that publishes the single proxy's ports with `mode: host`. Call it before example_read. */
 int conversion_ports_add(struct example *e);
-/* Changes a copy of the single proxy's specification into that of the proxy on every host. */
-int conversion_apply(struct migration *m, bool has_hosts);
+/* Edits a copy of the single proxy's specification for the first update. */
+void conversion_begin(struct migration *m, bool has_hosts);
+bool conversion_is_complete(const Spec *spec);
+/* Edits a copy of the specification of a partly converted proxy for the next update. */
+void conversion_continue(struct arena *arena, const Spec *example, Spec *spec);
 /* Fills the absent settings with those of the single proxy. */
 int conversion_acme_read(struct example *e, Conclave__Sites__Acme *acme);
 

@@ -156,8 +156,12 @@ static bool converts(const struct example *e, const struct traefik_settings *set
     return settings->every_host && e->stored && spec_proxy_delivery(e->stored) != PROXY_GETS_CERTIFICATES;
 }
 
+bool traefik_is_every_host(const struct example *e, const struct traefik_settings *settings) {
+    return settings->every_host || (e->stored && spec_proxy_delivery(e->stored) == PROXY_GETS_CERTIFICATES);
+}
+
 static bool changes_spec(const struct example *e, const struct traefik_settings *s) {
-    bool configures_resolver = !s->every_host && (s->acme_server || s->acme_ca || s->acme_email);
+    bool configures_resolver = !traefik_is_every_host(e, s) && (s->acme_server || s->acme_ca || s->acme_email);
     return s->image || s->hosts || s->trust.count || s->update || configures_resolver || converts(e, s);
 }
 
@@ -172,7 +176,7 @@ static int spec_adopt(struct example *e, const struct traefik_settings *settings
     *service->spec = *e->stored;
     service->has_count = service->restart_implied = false;
     int rc = settings->update || converts(e, settings) ? migration_apply(&migration) : 0;
-    if (rc == 0 && converts(e, settings)) rc = conversion_apply(&migration, settings->hosts != NULL);
+    if (rc == 0 && converts(e, settings)) conversion_begin(&migration, settings->hosts != NULL);
     if (rc == 0) rc = migration_end(&migration, converts(e, settings) ? "--every-host" : "--update");
     if (rc == 0 && settings->update && !settings->image) image_update(e, example, service->spec);
     return rc || e->up.no_recreate ? rc : values_check(e, service->spec);
@@ -278,12 +282,16 @@ static int every_host_prepare(struct example *e, const struct traefik_settings *
                        status->level);
     CHECK(unsetenv("PROXY_HOSTS") == 0);
     example_file_add(e, "every-host.yaml");
-    int rc = converts(e, settings) ? conversion_ports_add(e) : 0;
+    bool is_converting = settings->every_host && e->stored && !conversion_is_complete(e->stored);
+    int rc = is_converting ? conversion_ports_add(e) : 0;
     if (rc == 0) rc = example_read(e, &service);
     if (rc) return rc;
     const Spec example = *service->spec;
     if (e->stored) rc = spec_adopt(e, settings, &example, service);
     if (rc == 0) rc = settings_apply(e, settings, service->spec);
+    /* The update of an interrupted conversion must end before the next one begins. */
+    if (rc == 0 && is_converting && !converts(e, settings) && !e->before->services[0]->deployment)
+        conversion_continue(&e->client.arena, &example, service->spec);
     if (rc == 0 && (settings->hosts || !e->stored || converts(e, settings)))
         rc = hosts_select(e, status, settings->hosts, service->spec);
     if (rc == 0 && !e->up.no_recreate) rc = dry_run(e, *service, service->spec);
@@ -301,5 +309,6 @@ int traefik_prepare(struct example *e, const struct traefik_settings *settings) 
         return err_set(&c->err, ERR_EXISTS,
                        "the proxy requires a cluster with TLS; create one with conclave init, or pass its CA "
                        "certificate with --ca");
-    return settings->every_host ? every_host_prepare(e, settings, status) : single_prepare(e, settings, status, users);
+    if (traefik_is_every_host(e, settings)) return every_host_prepare(e, settings, status);
+    return single_prepare(e, settings, status, users);
 }

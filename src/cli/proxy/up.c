@@ -5,7 +5,8 @@
 
 #include "agent/common/tree.h"
 #include "cli/proxy/proxy.h"
-#include "services/spec/authority.h"
+
+#define CONVERSION_UPDATES_MAX 5
 
 struct proxy_up {
     struct options o;
@@ -26,27 +27,49 @@ static void result_print(struct example *proxy) {
         print_row(&view->services[0]->base);
 }
 
+static int proxy_begin(struct proxy_up *u, const char *directory) {
+    u->proxy = (struct example){.directory = directory, .up.waiting = u->waiting, .owner.adopts = u->adopts};
+    return example_begin(&u->proxy, &u->o, "proxy", PROXY_SERVICE);
+}
+
+/* A conversion takes several updates (conversion.c). With --detach, only the last one is not awaited. */
+static int proxy_deploy(struct proxy_up *u) {
+    struct example *e = &u->proxy;
+    for (int updates = 0; u->traefik.every_host && !conversion_is_complete(e->project.file.services[0].spec);) {
+        if (++updates > CONVERSION_UPDATES_MAX)
+            return err_set(&e->client.err, ERR_EXISTS,
+                           "the conversion makes no progress; see conclave why " PROXY_SERVICE);
+        e->up.waiting.detach = false;
+        int rc = example_deploy(e);
+        if (rc) return rc;
+        (void)example_end(e, 0);
+        rc = proxy_begin(u, e->directory);
+        if (rc == 0) rc = traefik_prepare(e, &(struct traefik_settings){.every_host = true});
+        if (rc) return rc;
+    }
+    return example_deploy(e);
+}
+
 /* Returns the exit status. Each stack has its own client, which holds its error. */
 static int stacks_deploy(struct proxy_up *u, const char *directory) {
     bool has_address = false;
-    u->proxy.directory = u->address.directory = directory;
-    u->proxy.up.waiting = u->address.up.waiting = u->waiting;
-    u->proxy.owner.adopts = u->address.owner.adopts = u->adopts;
-    int rc = example_begin(&u->proxy, &u->o, "proxy", PROXY_SERVICE);
+    u->address.directory = directory;
+    u->address.up.waiting = u->waiting;
+    u->address.owner.adopts = u->adopts;
+    int rc = proxy_begin(u, directory);
     if (rc) return example_end(&u->proxy, rc);
-    u->traefik.every_host |= u->proxy.stored && spec_proxy_delivery(u->proxy.stored) == PROXY_GETS_CERTIFICATES;
-    u->floating.every_host = u->traefik.every_host;
+    u->floating.every_host = traefik_is_every_host(&u->proxy, &u->traefik);
     int address_rc = example_begin(&u->address, &u->o, "floating-ip", ADDRESS_SERVICE);
     if (address_rc == 0) address_rc = address_prepare(&u->address, &u->floating, &has_address);
     if (address_rc == 0) rc = traefik_prepare(&u->proxy, &u->traefik);
     const uint64_t working = rc == 0 && address_rc == 0 && has_address ? address_working_revision(&u->address) : 0;
     /* Traefik requests its certificates as it starts, so the address comes first. */
     if (rc == 0 && address_rc == 0 && has_address) address_rc = example_deploy(&u->address);
-    if (rc == 0 && address_rc == 0) rc = example_deploy(&u->proxy);
+    if (rc == 0 && address_rc == 0) rc = proxy_deploy(u);
     if (rc == 0 && address_rc == 0 && has_address && !u->waiting.detach) {
         address_rc = address_await(&u->address);
         if (address_rc == ERR_IO && working) address_restore(&u->address, working);
-        if (address_rc == 0 && !u->proxy.before && !u->traefik.every_host) rc = traefik_certificates_retry(&u->proxy);
+        if (address_rc == 0 && !u->proxy.before && !u->floating.every_host) rc = traefik_certificates_retry(&u->proxy);
     }
     if (rc == 0 && address_rc == 0) result_print(&u->proxy);
     int status = example_end(&u->proxy, rc), address_status = example_end(&u->address, address_rc);
