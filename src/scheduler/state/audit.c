@@ -28,6 +28,12 @@ static void detail_add(char detail[DETAIL_BYTES], const char *key, const char *v
     if (value) (void)snprintf(detail + len, DETAIL_BYTES - len, "%s%s=%s", len ? " " : "", key, value);
 }
 
+/* A PEM text would fill the entry, and hide the fields that follow it. */
+static bool is_pem(const ProtobufCMessage *body, const ProtobufCFieldDescriptor *f) {
+    return (body->descriptor == &conclave__log__certificate_set__descriptor && !strcmp(f->name, "chain")) ||
+           (body->descriptor == &conclave__log__acme_set__descriptor && !strcmp(f->name, "ca"));
+}
+
 /* Adds texts and numbers only. Bytes and inner messages may hold hashes and environments. */
 static void field_describe(const ProtobufCMessage *body, const ProtobufCFieldDescriptor *f, char detail[DETAIL_BYTES]) {
     const void *value = (const char *)body + f->offset, *quantity = (const char *)body + f->quantifier_offset;
@@ -36,7 +42,7 @@ static void field_describe(const ProtobufCMessage *body, const ProtobufCFieldDes
         for (size_t i = 0; f->type == PROTOBUF_C_TYPE_STRING && i < *(const size_t *)quantity; i++)
             detail_add(detail, f->name, (*(char **const *)value)[i]);
     } else if (f->type == PROTOBUF_C_TYPE_STRING) {
-        detail_add(detail, f->name, *(char *const *)value);
+        if (!is_pem(body, f)) detail_add(detail, f->name, *(char *const *)value);
     } else if (f->type == PROTOBUF_C_TYPE_UINT64 || f->type == PROTOBUF_C_TYPE_UINT32 ||
                f->type == PROTOBUF_C_TYPE_BOOL) {
         (void)snprintf(number, sizeof number, "%" PRIu64,

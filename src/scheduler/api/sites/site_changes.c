@@ -164,6 +164,8 @@ static int renewal_check(struct change *c) {
     const struct site_entry *entry = site_table_find(&c->context->table, c->name);
     const struct site_circumstances circumstances = sites_circumstances(c->call->parts->sites);
     if (!entry) return err_set(&c->err, ERR_NOT_FOUND, "Site %.100s not found: see conclave site ls", c->name);
+    if (!context_proxy(c->context))
+        return err_set(&c->err, ERR_EXISTS, "The cluster has no proxy: run conclave proxy up --every-host");
     if (circumstances.delivery != PROXY_GETS_CERTIFICATES)
         return err_set(&c->err, ERR_EXISTS, "The single proxy orders its own certificates: run conclave restart %s",
                        circumstances.proxy);
