@@ -59,6 +59,17 @@ RUN_BY = {
         "conclave volume repair rows": ("kernels/test_disks.py", 'do("volume", "repair", VOLUME)'),
         "conclave volume choose rows a2": ("kernels/test_disks.py", 'do("volume", "choose", VOLUME,'),
     },
+    "SITES.md": {
+        f"conclave site {command}": ("integration/test_site_commands.py", f'"site", "{command.split()[0]}"')
+        for command in (
+            "ls",
+            "show shop.example.com",
+            "renew shop.example.com",
+            "set-cert shop.example.com --cert fullchain.pem --key privkey.pem",
+            "rm-cert shop.example.com",
+            "set-cert '*.example.com' --dns-hook hook.sh",
+        )
+    },
 }
 PROGRAMS = "conclave|apt|apt-get|curl|docker|export|scp|sed|ssh|sudo|systemctl|ufw"
 COMMAND_LINE = re.compile(rf"^(?:\$ |\w+# |(?:{PROGRAMS}) ).*", re.M)
