@@ -160,6 +160,14 @@ CONCURRENT = {
         conclave job ls => 0 29
         conclave job history j$N
     """,
+    "site": """
+        openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=s$N.test -keyout site.key -out site.crt
+        conclave site set-cert s$N.test --cert site.crt --key site.key
+        conclave site ls => 0 supplied
+        conclave site show s$N.test => 0 valid
+        conclave site renew s$N.test => 1 proxy
+        conclave site rm-cert s$N.test
+    """,
     "batch": """
         conclave batch run -d -q --hold -u root -c 0.01 'echo output' >id
         conclave batch ls => 0 held

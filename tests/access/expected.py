@@ -88,6 +88,14 @@ own-list     200 GET    secrets
 own-by-name  200 GET    secrets/victim-config?role=private
 owner        200 PUT    secrets/victim-config?role=private&dry_run=1 {"text": "other"}
 inside       404 DELETE secrets/none?role=private
+own-list     200 GET    sites
+own-by-name  200 GET    sites/victim.example
+inside       400 PUT    sites/victim.example/certificate?role=private {}
+runner       404 DELETE sites/none.example/certificate
+runner       404 POST   sites/none.example/renew
+admin        200 GET    acme
+admin        400 PUT    acme {"server": "none"}
+public       404 GET    /.well-known/acme-challenge/token
 own-list     200 GET    images
 inside       200 GET    images?role=private&target=1
 inside       404 POST   images {"role": "private", "name": "none:1", "digest": "sha256:$digits", "agent": "none"}

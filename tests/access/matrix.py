@@ -28,6 +28,7 @@ from framework import Framework  # noqa: E402
 from images import empty_image  # noqa: E402
 from scheduler_api import SCHEDULER  # noqa: E402
 from secured import AGENT_HTTP, SecuredCluster, run_directory  # noqa: E402
+from site_fixtures import certificate_make  # noqa: E402
 
 ME, ZOOKEEPER, DNS = getpass.getuser(), 2181, 5353
 FOREIGN = "foreign CA"
@@ -69,6 +70,8 @@ class Matrix:
         self.callers = self._callers()
         c.must("agent", "drain", "a2")
         c.must("secret", "set", "victim-config", "--config", "--role", "private", stdin=ENVIRONMENT.decode())
+        chain, key = certificate_make(c.where, "victim.example")
+        c.must("site", "set-cert", "victim.example", "--role", "private", "--cert", str(chain), "--key", str(key), secret=self.callers["owner"][0])
         c.must("image", "push", "--role", "private", empty_image(c.where), "victim-image")
         c.must("run", "--name", "victim-web", "--role", "private", "--user", ME, "-e", f"KEY={ENVIRONMENT.decode()}", "--health-cmd", "true",
                "echo victim $PORT; sleep 900", secret=self.callers["owner"][0])

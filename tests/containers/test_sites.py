@@ -126,6 +126,22 @@ def test_a_wildcard_reports_the_error_of_its_hook(bed):
     assert "no zone for _acme-challenge.wild.test." in bed.problem("*.wild.test", "SITE_NO_CERTIFICATE")["next"]
 
 
+def test_commands_succeed_only_if_their_order_does(bed):
+    hook = bed.where / "hook"
+    hook.write_text("#!/bin/sh\necho no such zone >&2\nexit 1\n")
+    assert "no such zone" in bed.cli("site", "set-cert", "*.typed.test", "--dns-hook", str(hook), status=1).stderr
+    bed.cli("site", "rm-cert", "*.typed.test")
+    assert "rate limit defers" in bed.cli("site", "renew", "shop.test", status=1).stderr
+
+    bed.up("retried", site_stack({"retried.rule": "Host(`retried.test`)"}))
+    bed.until("the first order to fail", lambda: "failed_wall_ms" in bed.site("retried.test")["certificate"], pause=0.3)
+    assert "retried.test has no DNS record" in bed.text("ps", "retried-web")
+    bed.pebble.names_point({f"{name}.test": bed.hosts_of_proxy()[0] for name in (*NAMES, "retried")})
+    assert "certificate issued" in bed.text("site", "renew", "retried.test")
+    assert bed.site("retried.test")["certificate"]["state"] == "valid"
+    assert "A certificate was issued for retried.test" in bed.text("events", "-n", "50")
+
+
 def test_private_keys_are_only_in_memory_and_only_for_the_proxy(bed):
     bed.pebble.visit(bed.hosts_of_proxy()[0], "shop.test", "/")
     bed.pebble.visit(bed.hosts_of_proxy()[1], "shop.test", "/")

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "backup_random.h"
+#include "certificate_random.h"
 #include "deployment_random.h"
 #include "drill_random.h"
 #include "base/check.h"
@@ -84,6 +85,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                                 : kind < 8               ? command_random
                                 : kind == 10             ? deployment_random
                                 : kind == 12             ? drill_random
+                                : kind == 11             ? certificate_random
                                 : kind == 14             ? network_random
                                 : kind % 2 == 0          ? service_random
                                 : kind == 13             ? role_random

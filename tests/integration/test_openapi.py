@@ -16,6 +16,7 @@ from cluster import TOP, request, wait_until
 from images import empty_image
 from marks import needs_root
 from secured import SecuredCluster, run_directory
+from site_fixtures import certificate_make, proxy_put, site_put
 
 pytestmark = needs_root
 
@@ -204,6 +205,19 @@ def import_volume(api, agent):
     api("deleteUnknownReplica", expect=404, replica="none")
 
 
+def configure_sites(api, directory):
+    chain, key = certificate_make(directory, "kiosk.test")
+    proxy_put(api.host)
+    site_put(api.host, "kiosk-web", "kiosk", "kiosk.test")
+    api("setAcmeSettings", {"email": "admin@kiosk.test"})
+    api("putSiteCertificate", {"chain": chain.read_text(), "key": key.read_text()}, name="kiosk.test")
+    api("putSiteCertificate", {"dns_hook": base64.b64encode(b"#!/bin/sh\n").decode()}, name="*.kiosk.test")
+    api("renewSiteCertificate", name="*.kiosk.test")
+    assert len(api("listSites")["sites"]) == 2
+    api("getSite", name="kiosk.test")
+    api("deleteSiteCertificate", name="*.kiosk.test")
+
+
 def configure_cluster(api, agent):
     api("updateRoles", {"roles": [{"role": "shop", "weight": 2, "limit": "cpus:4", "max_services": 5}]})
     api("listRoles", role="*", waiting=1)
@@ -256,6 +270,7 @@ def test_the_responses_of_a_populated_cluster_match_their_schemas(cluster, tmp_p
     cluster.must("image", "push", str(empty_image(tmp_path)), "tool:1")
     read_task_files(api)
     import_volume(api, agent)
+    configure_sites(api, tmp_path)
     configure_cluster(api, agent)
     read_history(api, start)
     api("getRecoveryPlan", expect=409)  # The cluster has no backup target.

@@ -166,7 +166,8 @@ def test_no_output_has_a_key_a_hook_or_a_chain(sites: Sites, tmp_path: Path) -> 
         assert private not in said
     assert '"name":"quiet.localhost"' in said and '"dns_hook"' in said
     assert base64.b64encode(HOOK.encode()).decode() not in said
-    assert set(re.findall(r'"sealed": *"([^"]*)"', said)) <= {"", "(hidden)"}
+    for sealed in re.findall(r'"sealed(?:_hook)?": *"([^"]+)"', said):
+        assert re.fullmatch(r"\(hidden\)|\d+ bytes, crc32c \w+", sealed)
 
 
 def test_ps_and_why_show_the_problem_of_a_site(sites: Sites, tmp_path: Path) -> None:

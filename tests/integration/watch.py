@@ -33,6 +33,9 @@ SERIES = [
     ('conclave_service_trouble{service="web"}', "0x20", "1x20", "ConclaveServiceInTrouble"),
     ('conclave_volume_snapshot_failed{volume="rows"}', "0x20", "1x20", "ConclaveSnapshotFails"),
     ('conclave_volume_backup_late{volume="rows"}', "0x20", "1x20", "ConclaveBackupLate"),
+    ('conclave_site_problem{site="a.test",code="SITE_NO_ROUTE"}', "0x20", "1x20", "ConclaveSiteProblem"),
+    ('conclave_site_certificate_expiry_timestamp_seconds{site="a.test"}', "9000000x20", "86400x20", "ConclaveSiteCertificateExpires"),
+    ('conclave_proxies{state="failing"}', "0x20", "1x20", "ConclaveProxyFailing"),
     ("conclave_disk_free_bytes", "900x20", "150x20", "ConclaveDiskFills"),
     ("conclave_disk_reserve_bytes", "100x20", None, None),
 ]
@@ -103,6 +106,7 @@ class Watch:
         check('conclave_service_trouble{service="web"' in services, services)
         told = set(re.findall(r"^(conclave_\w+)", metrics(self._leader.host) + services + metrics(self._agent), re.MULTILINE))
         told |= set(re.findall(r"^# TYPE (conclave_volume_\w+)", services, re.MULTILINE))  # This cluster has no volume.
+        told |= set(re.findall(r"^# TYPE (conclave_site_\w+)", metrics(self._leader.host), re.MULTILINE))  # Nor a site.
         asked = {name for line in re.findall("expr: (.*)", ALERTS.read_text()) + QUERIES for name in re.findall(r"conclave_\w+", line)}
         without = {name for name in asked if name.endswith("tls_expires_seconds")} if not self._cluster.certificates else set()
         check(len(asked) > len(without) and asked - without <= told, f"alerts ask for {asked - without - told}, which nobody tells")

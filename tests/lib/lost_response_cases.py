@@ -40,6 +40,8 @@ create() { conclave run -d --name "$1" -u root --set x-drain=0s "${@:2}"; }
 
 RUN = "conclave run --name s -u root --set x-drain=0s --set deploy.update_config.monitor=0s 'exec sleep 999'"
 WINDOW = "conclave maintenance add a1 --in 9h --for 1h"
+SUPPLY = "conclave site set-cert a.test --cert 0.crt --key 0.key"
+HOOK = "echo '#!/bin/sh' | conclave site set-cert '*.b.test' --dns-hook - -d"
 JOIN = "on-host conclave join $CONCLAVE_MASTERS $(grep -om1 'cvj_[[:alnum:]_-]*' token) --advertise $NET.93"
 
 
@@ -208,6 +210,12 @@ STORIES = {
         ),
         Step("conclave secret rm c", "echo bob | conclave secret set --config c", "has bob conclave secret show c"),
         Step("conclave secret rm late", "echo bob | conclave secret set late", "has late conclave secret ls"),
+    ],
+    "site": [
+        Step(SUPPLY, "conclave site rm-cert a.test", "lacks supplied conclave site ls"),
+        Step("conclave site rm-cert a.test", SUPPLY, "has supplied conclave site ls", before=SUPPLY),
+        Step(HOOK, "conclave site rm-cert '*.b.test'", "lacks wildcard conclave site ls"),
+        Step("conclave site renew '*.b.test' -d", before=HOOK),
     ],
     "batch": [
         Step("conclave batch run -d -q --hold -u root 'sleep 999'"),

@@ -13,6 +13,7 @@ from cluster import BINARY, PATIENT, TOP, Node, wait_until
 from fake_registry import FakeRegistry
 from lost_responses import PATIENCE, LossyTestbed
 from operating_manual import ENVIRONMENT
+from site_fixtures import certificate_make, proxy_put
 from systemd_host import SystemdHost, debian_root
 
 
@@ -30,6 +31,11 @@ def registry(site: LossyTestbed, cleanup: ExitStack) -> None:
 def builder(site: LossyTestbed, cleanup: ExitStack) -> None:
     cleanup.enter_context(patch.dict(os.environ))
     builder_set_up(site.where)
+
+
+def proxy_and_certificate(site: LossyTestbed, _: ExitStack) -> None:
+    proxy_put(site.leading().host)
+    certificate_make(site.home, "a.test")
 
 
 def replicated_volume(site: LossyTestbed, cleanup: ExitStack) -> None:
@@ -94,6 +100,7 @@ def new_host(site: LossyTestbed, cleanup: ExitStack) -> None:
 
 
 FIXTURES = {
+    "site": proxy_and_certificate,
     "pull": registry,
     "build": builder,
     "replicated": replicated_volume,

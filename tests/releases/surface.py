@@ -21,6 +21,7 @@ import releases
 import surface_level_3
 import surface_level_4
 import surface_level_5
+import surface_sites
 from claims import check, need_root, run
 from cluster import BINARY, TOP, request, wait_until
 from scene_level_2 import stack_file
@@ -226,6 +227,8 @@ class Probes:
             self.all[route_subject("master", "POST", "deployments/submit", ""),
                      route_subject("master", "GET", "deployments/DEPLOYMENT", ""),
                      route_subject("master", "POST", "deployments/DEPLOYMENT/cancel", "")] = self.deployment
+            self.all[("exit site ", "json site ", "site metric ", *(route_subject("master", method, target, "")
+                      for method, target, _ in surface_sites.REQUESTS))] = lambda: surface_sites.lines_of(self)
 
     def level_3_add(self) -> None:
         level = surface_level_3

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "backup_random.h"
+#include "certificate_random.h"
 #include "deployment_random.h"
 #include "drill_random.h"
 #include "base/rng.h"
@@ -297,6 +298,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     histories_meet(backup_random, met);
     histories_meet(drill_random, met);
     histories_meet(deployment_random, met);
+    histories_meet(certificate_random, met);
     assert_all_met(met);
     world_close(&w);
 }

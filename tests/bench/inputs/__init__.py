@@ -15,7 +15,7 @@ import math
 
 from figures import talk
 
-from . import cluster_cases, marathon_cases, mesos_cases, service_cases  # noqa: F401  They add to CASES.
+from . import cluster_cases, marathon_cases, mesos_cases, service_cases, site_cases  # noqa: F401  They add to CASES.
 from .scene import CASES, Case, Cost, Scene
 from .surface import faults
 
