@@ -131,7 +131,6 @@ def test_commands_succeed_only_if_their_order_does(bed):
     hook.write_text("#!/bin/sh\necho no such zone >&2\nexit 1\n")
     assert "no such zone" in bed.cli("site", "set-cert", "*.typed.test", "--dns-hook", str(hook), status=1).stderr
     bed.cli("site", "rm-cert", "*.typed.test")
-    assert "rate limit defers" in bed.cli("site", "renew", "shop.test", status=1).stderr
 
     bed.up("retried", site_stack({"retried.rule": "Host(`retried.test`)"}))
     bed.until("the first order to fail", lambda: "failed_wall_ms" in bed.site("retried.test")["certificate"], pause=0.3)
@@ -139,6 +138,7 @@ def test_commands_succeed_only_if_their_order_does(bed):
     bed.pebble.names_point({f"{name}.test": bed.hosts_of_proxy()[0] for name in (*NAMES, "retried")})
     assert "certificate issued" in bed.text("site", "renew", "retried.test")
     assert bed.site("retried.test")["certificate"]["state"] == "valid"
+    assert "rate limit defers" in bed.cli("site", "renew", "retried.test", status=1).stderr
     assert "A certificate was issued for retried.test" in bed.text("events", "-n", "50")
 
 

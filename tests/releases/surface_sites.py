@@ -30,7 +30,7 @@ def lines_of(probes: Any) -> set[str]:
     hook.write_text("#!/bin/sh\n")
     probes.words |= {"CHAIN": chain, "CHAINKEY": key, "HOOK": hook}
     proxy_put(host)
-    site_put(host, "kiosk-web", "team", "kiosk.test")
+    site_put(host, "kiosk-web", "kiosk", "kiosk.test")
     wait_until("the ACME account", PATIENCE, lambda: request(host, "GET", CHALLENGE)[0] == 200, pause=0.1)
     lines: set[str] = set()
     for line in JSON_COMMANDS.replace("\n", ";").split(";"):

@@ -187,7 +187,7 @@ static void derived_keys_only_get_a_note_in_a_stack(void **state) {
 /* A one-off job runs once and does not serve, so it removes or replaces these fields on purpose. */
 #define NOT_IN_ONE_OFF                                                                                                 \
     "|schedule|stack_service|port_names|public_ports|expose|drain_ms|health|readiness|restart|failover|update|"        \
-    "rollback|aliases|labels|deploy_labels|depends_on|rules|global|max_per_machine|"
+    "rollback|aliases|labels|deploy_labels|depends_on|rules|global|max_per_machine|proxy|"
 
 static const char *text_sample(const char *field) {
     if (!strcmp(field, "key")) return "hostname"; /* also valid as a container option */
