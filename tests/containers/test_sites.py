@@ -134,7 +134,7 @@ def test_commands_succeed_only_if_their_order_does(bed):
 
     bed.up("retried", site_stack({"retried.rule": "Host(`retried.test`)"}))
     bed.until("the first order to fail", lambda: "failed_wall_ms" in bed.site("retried.test")["certificate"], pause=0.3)
-    assert "retried.test has no DNS record" in bed.text("ps", "retried-web")
+    assert "conclave site renew 'retried.test'" in bed.text("ps", "retried-web")
     bed.pebble.names_point({f"{name}.test": bed.hosts_of_proxy()[0] for name in (*NAMES, "retried")})
     assert "certificate issued" in bed.text("site", "renew", "retried.test")
     assert bed.site("retried.test")["certificate"]["state"] == "valid"
