@@ -12,6 +12,7 @@
 #include "scheduler/state/services/slot_phase.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/volumes/replicas.h"
+#include "services/spec/authority.h"
 #include "services/spec/proxy_labels.h"
 
 #define SERVICE_COST 8 /* units of work, beside its slots */
@@ -64,9 +65,9 @@ struct found {       /* of one service so far */
     Conclave__Networks__Copy *entries[2 * NETVIEW_COPIES_MAX];
     size_t entry_count;
     size_t version_count;
-    struct {
+    struct version_copies {
         uint64_t number;
-        struct copies serving;
+        struct copies serving, draining; /* Only the cluster's proxy lists its draining copies. */
     } versions[VERSIONS_MAX];
 };
 
@@ -148,13 +149,13 @@ static void owners_find(struct draft *d, const struct service *service, int64_t 
 }
 
 /* Returns NULL if too many versions have copies. */
-static struct copies *serving_of(struct found *f, uint64_t version) {
+static struct version_copies *copies_of(struct found *f, uint64_t version) {
     size_t i = 0;
     while (i < f->version_count && f->versions[i].number != version)
         i++;
     if (i == VERSIONS_MAX) return NULL;
     if (i == f->version_count) f->versions[f->version_count++].number = version;
-    return &f->versions[i].serving;
+    return &f->versions[i];
 }
 
 static bool has_route(const struct draft *d, const struct service *service, uint64_t version, struct public_port port) {
@@ -182,6 +183,27 @@ static void local_route_narrow(struct draft *d, const struct service *service, s
     route->n_serving = count;
 }
 
+static bool machine_serves(const struct draft *d, uint32_t address) {
+    const struct address_block *own = state_block_at(d->state, address);
+    for (size_t i = 0; own && i < d->found.serving.count; i++) {
+        const struct address_block *block = state_block_at(d->state, d->found.serving.addresses[i]);
+        if (block && block->agent == own->agent) return true;
+    }
+    return false;
+}
+
+/* A floating address needs seconds to leave a machine. A local port of the cluster's proxy therefore keeps leading to
+ * a draining copy, unless the machine has a serving one. */
+static void local_route_extend(const struct draft *d, const struct copies *draining, struct arena *arena,
+                               Conclave__Networks__Route *route) {
+    if (!draining->count) return;
+    uint32_t *all = arena_alloc(arena, (route->n_serving + draining->count) * sizeof *all);
+    CHECK(all);
+    route->serving = memcpy(all, route->serving, route->n_serving * sizeof *all);
+    for (size_t i = 0; i < draining->count && route->n_serving < NETVIEW_COPIES_MAX; i++)
+        if (!machine_serves(d, draining->addresses[i])) all[route->n_serving++] = draining->addresses[i];
+}
+
 static void routes_add(struct draft *d, const struct service *service, struct arena *arena,
                        Conclave__Networks__Service *to) {
     to->routes = arena_alloc(arena, (size_t)VERSIONS_MAX * SPEC_PUBLIC_PORTS_MAX * sizeof(void *));
@@ -202,6 +224,7 @@ static void routes_add(struct draft *d, const struct service *service, struct ar
             route->inside = port.inside;
             route->serving = d->found.versions[i].serving.addresses;
             route->n_serving = d->found.versions[i].serving.count;
+            if (port.local) local_route_extend(d, &d->found.versions[i].draining, arena, route);
             if (port.local && ((struct port_owner *)slab_get(&d->owners, public_port_key(port)))->shared)
                 local_route_narrow(d, service, arena, route);
         }
@@ -211,13 +234,20 @@ static void routes_add(struct draft *d, const struct service *service, struct ar
 /* ---- services ---- */
 
 static void copies_add(struct copies *copies, uint32_t address) {
-    if (copies && copies->count < NETVIEW_COPIES_MAX) copies->addresses[copies->count++] = address;
+    if (copies->count < NETVIEW_COPIES_MAX) copies->addresses[copies->count++] = address;
 }
 
 /* A copy that has become unhealthy counts too, because its successor may need it to become healthy. */
 static bool is_starting(const struct slot *slot, const struct task *copy) {
     return copy->number == slot->task && slot_copy_phase(slot) == SLOT_STARTING && copy->state == TASK_RUNNING &&
            !copy->kill_wanted;
+}
+
+/* Whether this is a working copy of the cluster's proxy that the masters, or the shutdown of its host, will stop. */
+static bool is_draining_proxy(const struct slot *slot, const struct task *copy, const Conclave__Services__Spec *spec) {
+    if (spec_proxy_delivery(spec) == PROXY_POLLS || (spec->health && !copy->healthy)) return false;
+    bool leaves = copy->number == slot->task ? slot->stop_ms : copy->number == slot->old_task && slot->old_stop_ms;
+    return copy->state == TASK_KILLING || (copy->state == TASK_RUNNING && leaves);
 }
 
 /* The names of a slot stay with the copy that gets its clients, and otherwise go to its newest one. */
@@ -239,7 +269,10 @@ static void copy_note(struct draft *d, const struct slot *slot, uint64_t task, u
     if (version > d->found.newest) d->found.newest = version;
     number_set_add(&d->agents, state_task(d->state, task)->agent);
     bool serves = endpoint && endpoint->number == task;
-    if (serves && !*d->name) copies_add(serving_of(&d->found, version), address);
+    bool drains =
+        !serves && is_draining_proxy(slot, state_task(d->state, task), state_version(d->state, version)->parsed);
+    struct version_copies *routed = (serves || drains) && !*d->name ? copies_of(&d->found, version) : NULL;
+    if (routed) copies_add(serves ? &routed->serving : &routed->draining, address);
     struct copies *list = serves ? &d->found.serving : &d->found.others;
     if (*d->name && list->count < NETVIEW_COPIES_MAX) {
         entry_add(d, slot, state_task(d->state, task), version, endpoint);
@@ -305,7 +338,7 @@ static void service_finish(struct draft *d, const struct service *service, const
 /* Returns false if the budget has run out. A slot without a copy must not count, because nothing tells of its end. */
 static bool service_walk(struct draft *d, const struct service *service, int64_t *budget) {
     const struct version *version = service ? wanted_on(d, service) : NULL;
-    if (version && !*d->name) (void)serving_of(&d->found, version->number); /* Its ports count before it has copies. */
+    if (version && !*d->name) (void)copies_of(&d->found, version->number); /* Its ports count before it has copies. */
     if (service && !slots_walk(d, service, budget)) return false;
     if (service && !version) version = state_version(d->state, d->found.newest);
     if (version) service_finish(d, service, version);
