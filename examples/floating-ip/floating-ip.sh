@@ -312,6 +312,7 @@ hook_repeat() {
         fi
         if [[ ${options[*]} && ${FLOATING_HOOK_CHECK:-} != true ]] || hook_call "${options[@]}"; then
             touch "$run/assigned" "$run/proven"
+            echo >"${MESOS_SANDBOX:-$run}/floating-ip.assigned" || true # `conclave proxy up` waits for this file.
             problem_set hook
             sleep $((++successes == 1 ? 5 : 30))
             due_s=$SECONDS
@@ -569,7 +570,11 @@ clean_up() {
     local job
     trap '' USR1
     # Without VRRP, the address's lifetime bridges the time until the next copy starts, or another host takes over.
-    if [[ $FLOATING_MODE == vrrp ]] || { $every_host && [[ ${is_delivered:-1} == 0 ]]; }; then address_release; fi
+    if [[ $FLOATING_MODE == vrrp ]] || { $every_host && [[ ${is_delivered:-1} == 0 ]]; }; then
+        address_release
+    elif $every_host && [[ -e $run/holds ]]; then
+        lifetime_s=9 address_renew || true # In a drain, the proxy serves until the next holder's hook has succeeded.
+    fi
     for job in $(jobs -p); do kill -- "-$job" 2>/dev/null || kill "$job" 2>/dev/null || true; done
     rm -rf "$run"
 }

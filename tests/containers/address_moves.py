@@ -5,6 +5,7 @@ stands in for the proxy. The arguments are passed to pytest, for example -k vrrp
 
 import contextlib
 import os
+import re
 import subprocess
 import sys
 import time
@@ -13,13 +14,17 @@ import pytest
 from rig import PATIENCE, WHERE, enter  # isort: skip (it adds tests/lib to the path)
 
 import floating_ip
-from cluster import Node, wait_until
-from floating_site import KEEPALIVED, WEB, PublicSite, TwoInterfaceHosts
-from stack_hosts import Load
+from cluster import TOP, Node, wait_until
+from floating_site import KEEPALIVED, PublicSite, TwoInterfaceHosts
+from images import entry
+from stack_hosts import NET, Load
+from testbed import Namespaces, Testbed
+from testbed.busybox import busybox_image
 
 CUTS = 3
 OUTAGE_MAX_S = 5
 WATCH_S = 8  # longer than every timeout of the elections
+WEB = "proxy-web"
 PROXY = """
 services:
   web:
@@ -28,14 +33,20 @@ services:
     ports: [{published: 80, target: 8000, mode: host}]
     restart: always
     stop_signal: SIGKILL
+    x-all-networks: true
+    x-proxy: routes
+    x-drain: DRAIN
     deploy: {mode: global, update_config: {monitor: 0s}}
-"""
+""".replace("DRAIN", re.search(r"x-drain: (\w+)", (TOP / "examples/proxy/every-host.yaml").read_text())[1])
 
 
 class Site(PublicSite):
     def serving_host(self) -> Node:
         task = self.visit()[0]
         return self.hosts.agent_of(next(one for one in self.hosts.view(WEB)["copies"] if one["task"] == task))
+
+    def has_proxy(self, agent: Node) -> bool:
+        return any("task" in one and self.hosts.agent_of(one) is agent for one in self.hosts.view(WEB)["copies"])
 
     def settled(self) -> Node:
         def is_complete() -> bool:
@@ -60,7 +71,7 @@ class Site(PublicSite):
 def hosts():
     floating_ip.host_programs_install()
     with TwoInterfaceHosts() as made:
-        made.up("site", PROXY)
+        made.up("proxy", PROXY)
         yield made
 
 
@@ -79,6 +90,19 @@ def site(hosts, request):
 
 
 hook_only = pytest.mark.parametrize("site", ["hook"], indirect=True)
+
+
+def test_first_hook():
+    """No host calls the hook until the proxy runs, which is after the deployment of the address has succeeded."""
+    (where := WHERE / "traefik").mkdir()
+    image = busybox_image(where, entry("bin/traefik", b"#!/bin/sh\nexec httpd -f -p 0.0.0.0:80 -h /www\n"))
+    hook = where / "hook"
+    words = "proxy", "up", "--no-failover", "--image", image, "--address", f"{NET}.100", "--hook", hook
+    with Testbed(WHERE / "first", 1, 1, tls=True, hosts=Namespaces, agent_flags=("--host-paths", str(WHERE))) as made:
+        hook.write_text("#!/bin/sh\necho quota exceeded >&2\nexit 1\n")
+        assert "quota exceeded" in made.cli(*words, status=1).stderr
+        hook.write_text("#!/bin/sh\n")
+        assert "is held by" in made.cli(*words).stdout
 
 
 def test_power_cuts(site):
@@ -133,12 +157,12 @@ def test_drain(site):
     with Load([site.address]) as load:
         site.hosts.cli("agent", "drain", holder.name)
         wait_until("the address leaves", PATIENCE, lambda: holder not in site.holders(), 0.2)
+        wait_until("the proxy stops", PATIENCE, lambda: not site.has_proxy(holder), 0.2)
         load.goes_on()
-    print(f"\na drain fails {len(load.failures)} requests, at 20 per second: {set(load.failures)}", end="")
     successor = site.serving_host()
     site.hosts.cli("agent", "undrain", holder.name)
     assert site.settled() is successor
-    assert len(load.failures) <= 20 * OUTAGE_MAX_S
+    assert not load.failures
 
 
 def test_saturation(site):

@@ -17,7 +17,8 @@
 #define SETTLED_MS 3000 /* Agents report once a second, so a second holder or a problem may appear late. */
 #define POLL_MS    500
 
-#define HOOK_SECRET "floating-ip_hook"
+#define HOOK_SECRET   "floating-ip_hook"
+#define ASSIGNED_FILE "floating-ip.assigned" /* in the sandbox of a copy whose hook has succeeded */
 
 static const struct cloud {
     const char *name, *file, *hook, *secret, *credential_variable;
@@ -161,6 +162,7 @@ int address_prepare(struct example *e, const struct address_settings *s, bool *r
     bool moves = s->address && strcmp(s->address, example_variable(e->stored, "FLOATING_IP")) != 0;
     bool converts = s->every_host != !strcmp(example_variable(e->stored, "FLOATING_EVERY_HOST"), "true");
     *ret_deploys = false;
+    CHECK(unsetenv("FLOATING_HOOK_FILE") == 0); /* From here on, it is set only if a hook is deployed. */
     if (!s->address && !e->stored) {
         if (!has_options) return 0;
         return err_set(&e->client.err, ERR_INVALID, "--cloud, --hook, --interface and --peers require --address");
@@ -189,6 +191,20 @@ static const Conclave__Admin__FloatingIp *reported(const Conclave__Admin__Status
     return NULL;
 }
 
+/* A host holds the address before it calls the hook, and reports a failure only after several attempts. */
+static bool hook_has_succeeded(struct service_client *c, const char *holder) {
+    ServiceView *view = NULL;
+    if (service_look(c, ADDRESS_SERVICE, &c->arena, &view) || !view) return false;
+    for (size_t i = 0; i < view->n_copies; i++) {
+        const Conclave__Catalog__Copy *copy = view->copies[i];
+        if (!copy->task || !copy->host || copy->old || strcmp(copy->host, holder) != 0) continue;
+        const struct api_call *call = API(download_file, NULL, .framework = view->services[0]->framework,
+                                          .task = copy->task, .path = ASSIGNED_FILE);
+        if (service_get(c, call) == 0) return true;
+    }
+    return false;
+}
+
 int address_await(struct example *e) {
     struct service_client *c = &e->client;
     const char *address = getenv("FLOATING_IP");
@@ -208,11 +224,15 @@ int address_await(struct example *e) {
             return err_set(&c->err, ERR_IO, "floating IP %s does not work: %s", address, ip->problem);
         if (!ip || ip->n_holders != 1) {
             unsettled_ms = clock_mono_ms();
-        } else if (clock_mono_ms() >= unsettled_ms + SETTLED_MS) {
+        } else if (clock_mono_ms() >= unsettled_ms + SETTLED_MS &&
+                   (!getenv("FLOATING_HOOK_FILE") || hook_has_succeeded(c, ip->holders[0]))) {
             service_say(c, "%s is held by %s", address, ip->holders[0]);
             return 0;
         }
     }
+    if (ip && ip->n_holders == 1 && getenv("FLOATING_HOOK_FILE"))
+        return err_set(&c->err, ERR_IO, "the hook of floating IP %s has not succeeded on %.60s; see conclave logs %s",
+                       address, ip->holders[0], ADDRESS_SERVICE);
     return err_set(&c->err, ERR_IO, "%s floating IP %s; see conclave proxy status",
                    ip && ip->n_holders > 1 ? "several hosts hold" : "no host holds", address);
 }
