@@ -65,6 +65,10 @@ class Application:
     def databases(self) -> list[str]:
         return [name for name in ("db", "db2") if self.has("db", name)]
 
+    @property
+    def site(self) -> str:
+        return f"{self.name}.example"
+
     def volume(self, database: str) -> str:
         return f"{self.name}_{database}"
 
@@ -104,7 +108,7 @@ def health_check(command: str = "check") -> Definition:
 
 
 def route(app: Application) -> Definition:
-    return {"traefik.http.routers.site.rule": f"Host(`{app.name}.example`)"}
+    return {"traefik.http.routers.site.rule": f"Host(`{app.site}`)"}
 
 
 def supporting_services(app: Application, release: Release) -> dict[str, Definition]:
@@ -192,7 +196,10 @@ def compile_part(program: pathlib.Path) -> None:
 
 def image_archive(program: pathlib.Path, build: str) -> bytes:
     """An image in the format of `docker save`, whose web part reports `build`."""
-    layer = tar(entry("part", program.read_bytes()), entry("build", build.encode()))
+    return archive_of(tar(entry("part", program.read_bytes()), entry("build", build.encode())))
+
+
+def archive_of(layer: bytes) -> bytes:
     config = {
         "architecture": {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()],
         "os": "linux",

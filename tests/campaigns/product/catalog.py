@@ -15,9 +15,6 @@ EXCLUDED = {
         members add, members replace, agent forget, agent gone, agent revoke""",
     "It is a remedy for a fault, so recovery.py runs it.": "join, members remove",
     "It is another front end for the requests of the batch commands.": "sbatch, srun, scancel, scontrol",
-    "It is another front end for the requests of user add, secret set and up.": "proxy up",
-    "It needs the proxy on every host and a certificate authority, which no profile has. test_sites.py has both.": """
-        site set-cert, site rm-cert, site renew""",
     "It needs a replicated volume, so only the DRBD profile runs it.": "volume verify, volume repair",
 }
 

@@ -22,6 +22,15 @@ def ask(address: str, port: int, request: str, seconds: float = 5) -> str:
     return response.removesuffix("ok")
 
 
+def report_failure(report: Callable[[Violation], None], stack: Stack, action: str, details: str) -> None:
+    """Reports a request that had to succeed. `action` is the one that was in progress when it was sent."""
+    stack.disrupt()
+    if action := action or stack.action:
+        report(Violation("availability", f"a request failed during {action}", details))
+    else:
+        report(Violation("separation", "a request failed while only other roles changed", details))
+
+
 class Client(threading.Thread):
     """Sends requests to a stack's public port, through each machine that has no fault."""
 
@@ -58,12 +67,8 @@ class Client(threading.Thread):
             ask(address, stack.app.port, request, 30 if guaranteed else 2)
         except OSError as error:
             if guaranteed and disruptions == stack.disruptions:
-                stack.disrupt()
                 details = f"{stack.app.name}: '{request}' to {address}:{stack.app.port}: {error}"
-                if action := action or stack.action:
-                    self.report(Violation("availability", f"a request failed during {action}", details))
-                else:
-                    self.report(Violation("separation", "a request failed while only other roles changed", details))
+                report_failure(self.report, stack, action, details)
             return False
         return True
 

@@ -20,11 +20,13 @@ from typing import Any
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:1] = [str(HERE.parent), str(HERE.parents[1] / "lib")]
 import releases
+import traefik_program
 from claims import need_root
 from cluster import BINARY
 from results import RUNS, prefer_to_compilers, run_parts, summarize
 
 from product.model import RULES
+from product.plan import PROXY
 from product.profiles import PROFILES
 from product.shrink import shrink
 from product.tight import runner as tight
@@ -160,6 +162,8 @@ def main() -> int:
     need_root("campaign_product", "network and PID namespaces")
     if options.inside:
         where, profile = pathlib.Path(options.inside[0]), PROFILES[options.profile]
+        if any(app.has(PROXY) for app in plan_of(options).applications):
+            traefik_program.program()  # The first call needs the network.
         profile.prepare()
         prefer_to_compilers()
         verdict = profile.run(plan_of(options), where, options.inside[1], options.keep_going)

@@ -9,7 +9,7 @@ from product.applications import Application, Release
 
 RULES = (
     *("data", "success", "order", "completion", "truth", "availability", "remedies", "separation", "cleanup"),
-    *("only-copy", "freshness", "turns"),
+    *("only-copy", "freshness", "turns", "share"),
 )
 
 

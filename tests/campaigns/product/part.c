@@ -12,7 +12,8 @@
  *   part watch FILE       runs while the file exists, and then fails
  *
  * A request is one line on a new TCP connection. A complete response ends with "ok". $DELAY postpones the start by that
- * many seconds, and $FLAW is "crash", "unhealthy" or "exit". */
+ * many seconds, and $FLAW is "crash", "unhealthy" or "exit". Servers also answer HTTP requests that have no body, with
+ * their task ID, and keep such connections open. */
 #include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -120,6 +121,22 @@ static void respond_as_web(int client, char *request) {
     dprintf(client, ",ok");
 }
 
+/* `head` has the first bytes of the first request. */
+static void respond_to_http(int client, char *head, size_t capacity) {
+    const char *task = variable("MESOS_TASK_ID");
+    alarm(0);
+    for (;;) {
+        size_t length = strlen(head);
+        if (strstr(head, "\r\n\r\n")) {
+            dprintf(client, "HTTP/1.1 200 OK\r\nContent-Length: %zu\r\n\r\n%s", strlen(task), task);
+            length = 0;
+        }
+        ssize_t size = read(client, head + length, capacity - length - 1);
+        if (size <= 0) _exit(0);
+        head[length + (size_t)size] = '\0';
+    }
+}
+
 static int serve(void (*respond)(int, char *)) {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(PORT)};
     int listener = socket(AF_INET, SOCK_STREAM, 0);
@@ -129,10 +146,11 @@ static int serve(void (*respond)(int, char *)) {
         int client = accept(listener, NULL, NULL);
         if (client < 0) continue;
         if (fork() == 0) {
-            char request[128] = "";
+            char request[4096] = "";
             close(listener);
             alarm(REQUEST_SECONDS);
             if (read(client, request, sizeof request - 1) <= 0) _exit(0);
+            if (strstr(request, " HTTP/1.1\r\n")) respond_to_http(client, request, sizeof request);
             request[strcspn(request, "\n")] = '\0';
             respond(client, request);
             _exit(0);

@@ -12,6 +12,7 @@ from product.catalog import ACTIONS, CLIENT_FAULTS, FAULTS
 TENANTS = (("shop", "ada", "red"), ("blog", "bob", "blue"), ("wiki", "cy", "red/dev"))
 ADMINISTRATOR = ""  # the lane of the steps that belong to no stack
 STEPS_PER_LANE = 5
+PROXY = "proxy"  # a feature of all stacks of a seed, or of none
 
 
 @dataclasses.dataclass(frozen=True)
@@ -93,13 +94,18 @@ def draw(seed: int, length: int, only: Collection[str] = (), without: Collection
     """A plan with `length` actions. `only` and `without` contain names of actions, faults and features."""
     rng = random.Random(seed)
     apps = []
+    proxy_actions = {name for name, action in ACTIONS.items() if PROXY in action.needs}
+    has_proxy = PROXY not in without and bool({PROXY, *proxy_actions}.intersection(only) if only else seed % 5 == 2)
     for index, (name, owner, role) in enumerate(TENANTS):
         features = {one for one, share in FEATURES.items() if rng.random() < share or one in only}
         if "failover" in features:
             features.discard("linked-mount")  # It would need a replicated volume.
-        apps.append(Application(name, owner, role, 8001 + index, frozenset(features.difference(without))))
+        features = features.difference(without) | ({PROXY, "route"} if has_proxy else set())
+        apps.append(Application(name, owner, role, 8001 + index, frozenset(features)))
     names = sorted({*ACTIONS, *FAULTS, *CLIENT_FAULTS}.difference(without))
-    swarm = [name for name in names if name == "deploy" or random.Random(f"{seed} {name}").random() < 0.5]
+    names = [name for name in names if has_proxy or name not in proxy_actions]
+    always = {"deploy", *(("proxy-up", "scale", "drain") if has_proxy else ())}
+    swarm = [name for name in names if name in always or random.Random(f"{seed} {name}").random() < 0.5]
     enabled = [name for name in names if name in only] or swarm
     agents, old_clients = rng.choice((3, 3, 4)), rng.choice((0, 0, 0.3))
     return Plan(seed, agents, seed % 10 == 0, old_clients, apps, draw_rounds(rng, apps, enabled, length))

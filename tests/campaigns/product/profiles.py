@@ -34,7 +34,7 @@ class Profile:
         return self.run_ordinary(drawn, where, old_program, keep_going)
 
 
-HOST_NAMES = [*ACTIONS, *FAULTS, *CLIENT_FAULTS, *FEATURES]
+HOST_NAMES = [*ACTIONS, *FAULTS, *CLIENT_FAULTS, *FEATURES, plan.PROXY]
 PROFILES = {
     "hosts": Profile(installed.prepare, plan.draw, runner.run_plan, HOST_NAMES, is_replicated=False),
     "drbd": Profile(guests.prepare, drbd.draw, drbd.run_plan, drbd.NAMES, is_replicated=True),

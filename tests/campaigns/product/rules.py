@@ -40,6 +40,8 @@ def check_serving(trial: Trial, stack: Stack) -> None:
     for address in trial.addresses():
         for request in [f"{name} info" for name in stack.app.databases] or ["info"]:
             ask_site(trial, stack, address, request)
+    if trial.proxy:
+        trial.proxy.check_serving(stack)
 
 
 def check_release(trial: Trial, stack: Stack) -> None:
@@ -89,6 +91,8 @@ def settle(trial: Trial, stack: Stack) -> None:
     trial.eventually(lambda: check_release(trial, stack), PROPAGATION_SECONDS if stack.clean else 0)
     if stack.clean:
         trial.eventually(lambda: check_serving(trial, stack))
+        if proxy := trial.proxy:
+            trial.eventually(lambda: proxy.check_shares(stack), PROPAGATION_SECONDS if proxy.kind else 0)
         stack.guarantee, stack.fingerprint = Guarantee.ALL, trial.fingerprint(stack)
     else:
         stack.disrupt(Guarantee.WEB)

@@ -16,11 +16,13 @@ from testbed.machine import SHORT_TIMERS
 from product import remedies, rules
 from product.actions.backups import check_next_backup
 from product.actions.deployments import repair
+from product.actions.sites import set_up_proxy, set_up_site
 from product.applications import compile_part
 from product.catalog import ACTIONS, FAULTS
 from product.interference import issue_proxy_certificate
 from product.model import Guarantee, Stack, Violation
-from product.plan import TENANTS, Plan, Round, Step
+from product.plan import PROXY, TENANTS, Plan, Round, Step
+from product.proxy import Proxy
 from product.trial import Trial
 from product.turn import COLLEAGUE, Turn
 
@@ -58,6 +60,8 @@ class Runner:
             trial.bed.user(user, *granted)
         trial.bed.cli("config", "set", "webhook_url", trial.webhook.url("alerts"))
         issue_proxy_certificate(trial)
+        if trial.proxy:
+            set_up_proxy(Turn(trial, Step(0, "set-up")))
         self.for_each_stack(self.set_up_stack)
 
     def set_up_stack(self, stack: Stack) -> None:
@@ -67,6 +71,7 @@ class Runner:
         self.trial.clients[stack.app.name].start()
         repair(turn)
         rules.settle(self.trial, stack)
+        set_up_site(turn, stack)
 
     def prepare_stack(self, turn: Turn) -> None:
         """Most steps get a working stack. The others act on whatever the previous step has left."""
@@ -157,6 +162,8 @@ class Runner:
         while trial.undo:
             trial.undo.pop(0)()
         trial.eventually(lambda: rules.check_members(trial))
+        if trial.proxy:
+            trial.proxy.settle(was_calm)
         if not was_calm:
             check_next_backup(Turn(trial, Step(0, "next-backup")))
         trial.eventually(lambda: rules.check_healthy(trial))
@@ -224,8 +231,10 @@ def run_plan(plan: Plan, where: pathlib.Path, old_program: str, keep_going: bool
     timers = () if plan.default_timers else SHORT_TIMERS
     with Testbed(where / "cluster", 3, plan.agents, tls=True, hosts=Installed, master_flags=timers) as bed:
         trial = Trial(plan, bed, where, old_program)
+        trial.proxy = Proxy(trial) if plan.applications[0].has(PROXY) else None
         try:
-            Runner(trial, keep_going).run()
+            with trial.proxy.pebble if trial.proxy else contextlib.nullcontext():
+                Runner(trial, keep_going).run()
         finally:
             for stack in trial.stacks.values():
                 stack.withdraw()
@@ -234,6 +243,7 @@ def run_plan(plan: Plan, where: pathlib.Path, old_program: str, keep_going: bool
         "actions": len(trial.performed),
         "faults": sum(bool(one.fault) for one in plan.rounds),
         "guaranteed_requests": sum(client.guaranteed for client in clients),
+        "guaranteed_proxy_requests": trial.proxy.guaranteed if trial.proxy else 0,
         "rows": sum(len(rows) for client in clients for rows in client.rows.values()),
     }
     return {"violations": trial.violations, "figures": figures}

@@ -16,6 +16,7 @@ from webhook_receiver import Receiver
 
 from product.clients import Client
 from product.model import Fact, Stack, Violation
+from product.proxy import Proxy
 from product.storage import Storage
 
 if TYPE_CHECKING:
@@ -36,6 +37,7 @@ class Trial:
         self.facts: dict[tuple[str, str], Fact] = {}  # by lane and subject
         self.webhook = Receiver(self.hosts.own_address)
         self.storage = Storage(bed)
+        self.proxy: Proxy | None = None
         self.calm = True  # The round has no fault, so valid commands must succeed.
         self.idle: list[Stack] = []  # working stacks that no step of the round affects
         self.lanes_done = threading.Event()

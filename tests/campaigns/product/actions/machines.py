@@ -15,6 +15,8 @@ from product.turn import Turn
 def drain(turn: Turn) -> None:
     """docs/OPERATING.md#drain-or-remove-a-host: without a deadline, copies move without downtime."""
     machine, flags = turn.machine(), turn.pick("", " --move-volumes", " --within 3s")
+    if turn.trial.proxy:
+        turn.trial.proxy.before_drain(machine)
     if "--within" in flags:
         for stack in turn.trial.stacks.values():
             stack.disrupt()
