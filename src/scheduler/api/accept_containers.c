@@ -5,6 +5,7 @@
 
 #include "scheduler/agents/secret_payload.h"
 #include "scheduler/api/confinement.h"
+#include "scheduler/api/volumes/volume_rights.h"
 #include "scheduler/frameworks/events.h"
 #include "scheduler/frameworks/validate.h"
 #include "scheduler/pool/offer.h"
@@ -69,13 +70,17 @@ static int refuse(struct draft *d, const char *why) {
 
 static int rights_check(struct draft *d, Mesos__V1__TaskInfo *t) {
     const struct accept *a = d->accept;
-    return a->role ? confinement_of_task(a->caller, a->role, a->framework->user, t, d->arena, &d->refusal) : 0;
+    if (!a->role) return 0;
+    int rc = confinement_of_task(a->caller, a->role, a->framework->user, t, d->arena, &d->refusal);
+    return rc ? rc : volume_container_check(a->caller, a->state, a->role, t->container, &d->refusal);
 }
 
 static int executor_rights_check(struct draft *d, const Mesos__V1__TaskInfo *as_task) {
     const struct accept *a = d->accept;
     if (task_is_confined(as_task)) return refuse(d, "An executor cannot be confined: remove the label " LABEL_CONFINED);
-    return a->role ? run_rights_task(a->caller, a->role, a->framework->user, as_task, &d->refusal) : 0;
+    if (!a->role) return 0;
+    int rc = run_rights_task(a->caller, a->role, a->framework->user, as_task, &d->refusal);
+    return rc ? rc : volume_container_check(a->caller, a->state, a->role, as_task->container, &d->refusal);
 }
 
 static int secrets_check(struct draft *d, const Mesos__V1__TaskInfo *t) {

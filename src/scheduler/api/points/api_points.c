@@ -134,7 +134,8 @@ static bool primary_check(const struct call *call, const struct volume *volume) 
 void serve_restore_volume(struct call *call) {
     const struct state *state = call->lead->state;
     const struct point *point = call_point(call);
-    if (!point || !call_owns_volumes(call, point->role)) return;
+    if (!point || !call_owns_volumes(call, point->role) || !call_may_read_volume(call, point->role, point->name))
+        return;
     const Conclave__PointApi__Restore *body = call_body_or_reply(call);
     if (!body || (body->has_volume && !volume_check(call, body->volume))) return;
     Conclave__Log__VolumeRestore restore = CONCLAVE__LOG__VOLUME_RESTORE__INIT;

@@ -79,6 +79,6 @@ void serve_volume_archive(struct call *call) {
     else if (agent->ephemeral && imports)
         call_reply_format(call, 409, "%.64s is ephemeral and cannot store persistent volumes: choose another machine",
                           agent->hostname);
-    else if (!imports || load_check(call, agent, role))
+    else if (imports ? load_check(call, agent, role) : call_may_read_volume(call, role, call->args->name))
         archive_pass(call, agent, role);
 }
