@@ -119,6 +119,17 @@ def test_requests_on_open_connections_are_balanced_and_survive_an_update(bed):
         assert responses[-1][1].split()[1] == "2"
 
 
+def test_a_tenant_cannot_read_the_volume_of_the_single_proxy(bed):
+    bed.user("reader", "view", "run * as nobody")
+    service = {"image": "IMAGE", "command": "SERVE", "user": "nobody", "volumes": ["keys:/keys:ro"]}
+    stack = {"services": {"cat": service}, "volumes": {"keys": {"name": "proxy_certificates"}}}
+    assert "private keys" in bed.up("reader", stack, user="reader", status=1).stderr
+    task = "run", "--user", "nobody", "--image", bed.image, "--volume", "proxy_certificates:/keys:ro", "true"
+    assert "private keys" in bed.cli(*task, user="reader", status=None).stderr
+    export = f"volumes/archive?role=*&name=proxy_certificates&agent={bed.get('agents')['agents'][0]['id']}"
+    assert b"private keys" in bed.api("GET", export, user="reader", status=403).body
+
+
 def test_a_wildcard_reports_the_error_of_its_hook(bed):
     hook = "#!/bin/sh\necho \"no zone for $2\" >&2\nexit 1\n"
     body = {"dns_hook": base64.b64encode(hook.encode()).decode()}
@@ -157,12 +168,28 @@ def test_private_keys_are_only_in_memory_and_only_for_the_proxy(bed):
 def test_a_proxy_restarts_with_its_routes_and_certificates_without_a_master(bed):
     serial = bed.pebble.visit(bed.hosts_of_proxy()[0], "shop.test", "/")[0]
     bed.masters[0].kill()
+    bed.masters[0].reap()
     proxies = [pid for pid in tool("pgrep", "-x", "traefik").split() if own_proxy(pid)]
     assert len(proxies) == 2
     tool("kill", "-KILL", *proxies)
     bed.until("the end of the proxies", lambda: not any(pathlib.Path("/proc", pid).exists() for pid in proxies))
     for host in bed.hosts_of_proxy():
         assert bed.pebble.visit(host, "shop.test", "/")[0] == serial
+
+
+def test_an_update_of_the_proxy_starts_beside_the_old_copy(bed):
+    if not bed.masters[0].alive():
+        bed.masters[0].start()
+    bed.until("both proxies", lambda: len(bed.copies(PROXY)) == 2)
+    before = {copy["task"] for copy in bed.copies(PROXY)}
+    bed.cli("restart", "--detach", PROXY)
+
+    def is_replaced() -> bool:
+        assert [visit(host, "shop.test")[0] for host in bed.hosts_of_proxy()] == [200, 200]
+        copies = bed.view(PROXY)["copies"]
+        return any(copy["ready"] and copy["task"] not in before for copy in copies) and len(copies) == 3
+
+    bed.until("a new copy beside an old one", is_replaced)
 
 
 def own_proxy(pid: str) -> bool:

@@ -33,6 +33,14 @@ bool slot_is_spare(const struct state *state, const struct slot *slot) {
     return !lacks_copy(state, service, state_agent(state, last->agent));
 }
 
+const struct agent *slot_overlap_agent(const struct state *state, const struct slot *slot) {
+    const struct version *version = state_version(state, slot->version);
+    const struct task *old = slot->old_stop_ms ? NULL : state_task(state, slot->old_task);
+    const struct agent *agent =
+        old && version->parsed->proxy && version->parsed->global ? state_agent(state, old->agent) : NULL;
+    return is_eligible(state, state_service(state, slot->service), agent) ? agent : NULL;
+}
+
 /* ---- steps ---- */
 
 /* Whether an earlier slot has a copy on the same machine, which happens only if the service was not global before. */

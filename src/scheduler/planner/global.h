@@ -12,5 +12,8 @@
 bool service_is_global(const struct state *state, const struct service *service);
 /* Whether the slot is of a global service, and its machine needs it no more. It does not count as a missing copy. */
 bool slot_is_spare(const struct state *state, const struct slot *slot);
+/* Returns the machine on which the slot's new copy starts beside its old one, or NULL. Only the cluster's proxy does
+ * that, because clients connect to each of its machines. */
+const struct agent *slot_overlap_agent(const struct state *state, const struct slot *slot);
 
 #endif

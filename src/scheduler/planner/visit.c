@@ -5,6 +5,7 @@
 #include "scheduler/planner/job_clock.h"
 #include "scheduler/planner/placement.h"
 #include "scheduler/planner/port_wait.h"
+#include "scheduler/planner/global.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/push_wait.h"
 #include "scheduler/planner/relief.h"
@@ -156,7 +157,8 @@ static enum step launch_plan(struct visit *v, const struct slot *slot) {
     if (slot_awaited_migration(v->state, slot)) return STEP_none;
     if (!want_has(v->planner, v->note, slot->number) && cold_start_holds(v->planner, v->note, slot)) return STEP_none;
     if (state_version(v->state, slot->version)->policy.counts && !v->note->counted) return STEP_none;
-    if (!policy_has_home(&state_version(v->state, slot->version)->policy)) return machine_await(v, slot, NULL);
+    if (!policy_has_home(&state_version(v->state, slot->version)->policy))
+        return machine_await(v, slot, slot_overlap_agent(v->state, slot));
     const struct home home = placement_home(v->state, slot);
     if (slot->old_task && slot_writes_alone(v->state, slot))
         return !slot->old_stop_ms && (home.kind == HOME_ANY || home_takes(v, slot, &home)) ? STEP_make_room : STEP_none;

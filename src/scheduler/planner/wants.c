@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "scheduler/planner/copy_launch.h"
 #include "scheduler/planner/placement.h"
+#include "scheduler/planner/global.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/standby_images.h"
 #include "scheduler/planner/weight.h"
@@ -179,7 +180,8 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
     const struct service *service = state_service(state, w->note->number);
     const struct slot *slot = next_slot(w); /* NULL for a probe */
     uint32_t promised = pool_planned_tasks(p->view.pool, service->number, agent->number, w->own);
-    enum misfit misfit = placement_beside(state, w->version, agent, (int)promised).misfit;
+    const bool overlaps = slot && slot_overlap_agent(state, slot) == agent;
+    enum misfit misfit = placement_beside(state, w->version, agent, (int)promised - overlaps).misfit;
     if (misfit == MISFIT_NO_HOST || misfit == MISFIT_NO_ADDRESS || misfit == MISFIT_PORT_IN_USE ||
         misfit == MISFIT_UNENCRYPTED)
         return bar(w);

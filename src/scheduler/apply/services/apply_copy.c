@@ -271,6 +271,9 @@ bool copy_wanted(const struct state *state, const Conclave__Log__Accept *accept,
     if (!slot || slot->version != of->version || slot_step(state, slot, state->cluster_ms) != STEP_launch) return false;
     const struct service *service = state_service(state, slot->service);
     uint32_t most = state_version(state, slot->version)->policy.max_per_machine;
+    const struct task *old = state_task(state, slot->old_task);
+    /* The cluster's proxy starts beside the copy that it replaces, so that the machine never refuses a client. */
+    if (most && old && old->agent == accept->agent && state_version(state, slot->version)->parsed->proxy) most++;
     const struct agent *agent = state_agent(state, accept->agent);
     if (agent && state_version(state, slot->version)->parsed->n_networks && !copy_address_left(state, agent))
         return false;

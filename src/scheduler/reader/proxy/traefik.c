@@ -257,6 +257,7 @@ static void own_objects_add(struct settings *s) {
         {"http" STEP "middlewares" STEP RETRY STEP "retry" STEP "attempts", "8"},
         {"http" STEP "serversTransports" STEP TRANSPORT STEP "forwardingTimeouts" STEP "dialTimeout", "500ms"},
         {"http" STEP "serversTransports" STEP TRANSPORT STEP "forwardingTimeouts" STEP "idleConnTimeout", "200ms"},
+        {"http" STEP "serversTransports" STEP TRANSPORT STEP "maxIdleConnsPerHost", "200"},
         {"http" STEP "routers" STEP READY STEP "entryPoints" STEP "[0]", "conclave"},
         {"http" STEP "routers" STEP READY STEP "rule", "Path(`/ping`)"},
         {"http" STEP "routers" STEP READY STEP "service", "ping@internal"}};
