@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/HTTPS.md and docs/DEPLOY-FROM-CI.md are typed as they stand, with the real Traefik."""
+"""docs/HTTPS.md and docs/DEPLOY-FROM-CI.md are typed as they stand, with the real Traefik.
+
+The first tests use the single proxy, and the last two use the proxy on every host."""
 
 import json
 import pathlib
@@ -49,10 +51,11 @@ def user(hosts):
     for variable in "CONCLAVE_MASTERS", "CONCLAVE_CA", "CONCLAVE_TOKEN":
         del made.variables[variable]
     made.run(f"conclave login {cluster.masters[0].host} --ca {cluster.ca}", stdin=cluster.admin)
-    made.stands_for = {"proxy up": f"proxy up {proxy_flags()}"}
-    made.type("proxy up", "will not survive.*DRBD", "created user proxy", "1 of 1")
+    flags = proxy_flags()
+    made.stands_for = {"--every-host": f"--every-host --hosts all {flags}"}  # No agent is on a master's host.
+    made.run("conclave compose -p shop up -d", f"at https://{SHOP}/$")
+    made.run(f"conclave proxy up {flags}", "will not survive.*DRBD", "created user proxy", "1 of 1")
     made.run("conclave up examples/proxy/compose.yaml", "DRBD", status=1)
-    made.type("-p shop up", f"at https://{SHOP}/$")
     return made
 
 
@@ -68,7 +71,7 @@ def test_a_site_gets_its_certificate_and_answers_on_every_machine(hosts, user):
 
 def test_the_status_has_the_response_and_the_certificate_of_each_site(hosts, user):
     PEBBLE.visit(hosts.agents[0].host, SHOP, "/large")
-    user.type("proxy status", "without failover", f"^https://{SHOP}/ +404 +untrusted, expires 2.* shop-web$")
+    user.run("conclave proxy status", "without failover", f"^https://{SHOP}/ +404 +untrusted, expires 2.* shop-web$")
     (site,) = json.loads(user.run("conclave proxy status --json"))["sites"]
     assert site.pop("expires_wall_ms") > time.time() * 1000
     assert site == {"url": f"https://{SHOP}/", "service": "shop-web", "status": 404, "certificate": "untrusted"}
@@ -108,11 +111,10 @@ def test_a_restart_orders_what_is_missing_and_nothing_else(hosts, user):
     user.until("conclave logs proxy-traefik", f"Unable to obtain ACME certificate.*{LATE}")
     user.run("conclave proxy status", f"{LATE}.*wrong-name", status=2)
     PEBBLE.names_point(dict.fromkeys((SHOP, LATE, BLOG), host))
-    user.type("restart proxy-traefik", "1 of 1")
+    user.run("conclave restart proxy-traefik", "1 of 1")
     assert "late-web.1" in PEBBLE.visit(host, LATE, "/cgi-bin/who")[1]
     assert PEBBLE.visit(host, SHOP, "/large")[0] == serial
     assert PEBBLE.issued() == 2
-    assert not user.left
 
 
 def test_the_plan_says_when_an_update_takes_a_service_down(user):
@@ -125,6 +127,21 @@ def test_the_plan_says_when_an_update_takes_a_service_down(user):
     site = (user.home / "compose.yaml").read_text()
     user.write("compose.yaml", site + "    environment: {V: 2}\n")
     assert "will be down" not in user.run("conclave up -p shop --plan", "shop-web: update")
+
+
+def test_the_guide_serves_a_site_on_every_host(hosts, user):
+    user.run("conclave compose -p proxy down && conclave compose -p late down")
+    user.type("proxy up --every-host", "2 of 2")
+    user.type("-p shop up", f"at https://{SHOP}/$")
+    for agent in hosts.agents:
+        assert "shop-web" in PEBBLE.visit(agent.host, SHOP, "/cgi-bin/who")[1]
+    user.type("proxy status", "running on a1$", "running on a2$", f"^https://{SHOP}/ +404 +untrusted")
+    user.type("site show", SHOP)
+    user.stands_for["--trust"] = "--detach --trust"
+    user.type("--trust", "proxy-traefik: update")
+    user.stands_for["--update"] = "--detach --update"
+    user.type("--update", "proxy-traefik: unchanged")
+    assert not user.left
 
 
 def test_a_pipeline_releases_with_a_confined_token(hosts, user):

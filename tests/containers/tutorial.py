@@ -27,8 +27,9 @@ OUTSIDE, FLOATING = "10.0.0.254", "10.0.0.100"
 def follow(tutorial: Tutorial) -> None:
     first = tutorial.first
     tutorial.install()
+    tutorial.start_proxy()
+    assert first.sh("conclave proxy status", None).count("running on") == 3
     first.sh("conclave agent drain host2")  # This keeps the local volumes off the host of the drill.
-    assert "DRBD" in tutorial.type("proxy up")
     tutorial.save_compose_file()
     assert "DRBD" in first.sh(tutorial.left[0][1], status=1)
     first.sh("sed -i /x-failover/d compose.yaml")

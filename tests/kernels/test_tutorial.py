@@ -12,7 +12,7 @@ def test_the_site_survives_a_drill_and_gets_its_data_back():
         tutorial = Tutorial(it.hosts, FLOATING, it.pebble, it.storage)
         first = tutorial.first
         tutorial.install()
-        assert "will not survive" not in tutorial.type("proxy up")
+        tutorial.start_proxy()
         tutorial.save_compose_file()
         tutorial.deploy()
         tutorial.back_up()
@@ -24,5 +24,5 @@ def test_the_site_survives_a_drill_and_gets_its_data_back():
         assert it.pebble.visit(FLOATING, SITE, "/before.txt")[1] == "kept\n"
         [copy] = [one for one in json.loads(first.sh("conclave ps shop-web --json"))["copies"] if one.get("ready")]
         assert copy["host"] != target
-        assert json.loads(first.sh("conclave proxy status --json", None))["failover"]
+        assert json.loads(first.sh("conclave proxy status --json", None))["kind"] == "every-host"
         tutorial.restore()

@@ -31,10 +31,9 @@ class Surroundings:
     storage: S3
 
     def favor_proxy(self, lost: str) -> None:
-        """Gives a CPU of its own to the guest that runs Traefik without the host `lost`. Traefik needs all of it."""
-        volumes = json.loads(self.hosts["host1"].sh("conclave volume ls --json"))["volumes"]
-        [volume] = [one for one in volumes if one["name"] == "proxy_certificates"]
-        favored = volume["replication"]["secondary"] if volume["machine"] == lost else volume["machine"]
+        """Gives a CPU of its own to a guest that holds the address without the host `lost`. Traefik needs all of it."""
+        [address] = json.loads(self.hosts["host1"].sh("conclave proxy status --json", None))["floating_ips"]
+        favored = next(name for name in (*address["holders"], *sorted(self.hosts, reverse=True)) if name != lost)
         for name, host in self.hosts.items():
             host.pin_now(name != favored)
 

@@ -46,7 +46,7 @@ def mirror_use(host: Host, registry: Registry) -> None:
 
 @contextlib.contextmanager
 def mirror(where: pathlib.Path, pebble: Pebble) -> Iterator[Registry]:
-    """Traefik's image has Pebble's address and certificate, so `proxy up` needs no additional flag."""
+    """Traefik's image has Pebble's address and certificate, so a single proxy needs no additional flag."""
     registry = Registry(where, f"{pebble.address}:5000")
     try:
         tool("strip", "-o", where / "traefik", traefik_program.program())
@@ -97,6 +97,11 @@ class Tutorial:
         for token in TOKEN.findall(self.type("init")):
             self.stands_for["TOKEN"] = token
             self.type("CONCLAVE_JOIN")
+
+    def start_proxy(self) -> None:
+        file_write(self.first, "pebble.pem", self.pebble.certificate.read_text())
+        self.stands_for["every-host"] = f"every-host --acme-server {self.pebble.directory} --acme-ca pebble.pem"
+        assert "DRBD" not in self.type("proxy up --every-host")
 
     def save_compose_file(self) -> None:
         (text,) = re.findall(r"```yaml\n(.*?)```", PAGE, re.S)

@@ -107,6 +107,7 @@ Applications and compatibility:
                                 tutorial          type docs/TUTORIAL.md on three empty hosts
                                 failover          cut power to a site behind a floating IP address (see --help)
                                 address_moves     the same with a proxy on every host
+                                proxy_conversion  convert the last release's proxy under load (see --help)
                                 tenant_nginx      run nginx as a user who is restricted to images
                                 wagtail_site      build Wagtail, serve it over HTTPS and deploy an update
                                 traefik           route HTTPS traffic to two stacks by host name

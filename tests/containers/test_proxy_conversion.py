@@ -1,0 +1,143 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Takes an edited proxy from polling to the file provider, and then to every host, with the real Traefik.
+
+The tests depend on their order. proxy_conversion.py measures the conversion of a proxy from the last release."""
+
+import contextlib
+import json
+import socket
+import ssl
+
+import pytest
+from marks import needs_root
+from run_cli import TOP
+from site_rig import PROXY, connect, site_stack, sites, visit
+from testbed.namespaces import OUTSIDE
+
+pytestmark = needs_root
+NAMES = "one.test", "two.test"
+OWN = "http: {middlewares: {own: {headers: {customResponseHeaders: {X-Own: kept}}}}}"
+RESOLVER = "TRAEFIK_CERTIFICATESRESOLVERS_LE_ACME_"
+READ_TIMEOUT = "TRAEFIK_ENTRYPOINTS_WEBSECURE_TRANSPORT_RESPONDINGTIMEOUTS_READTIMEOUT"
+EVERY_HOST = "proxy", "up", "--every-host", "--hosts", "all"
+
+
+@pytest.fixture(scope="module")
+def bed():
+    with sites("test_proxy_conversion", with_proxy=False, master_flags=("--feature-level", "5")) as made:
+        made.host = made.hosts_of_proxy()[0]
+        made.pebble.names_point(dict.fromkeys(NAMES, made.host))
+        made.up("shop", site_stack({"a.rule": "Host(`one.test`) || Host(`two.test`)", "a.middlewares": "own@file"}))
+        yield made
+
+
+def edited_deploy(bed, own: str = OWN, flags: tuple = (), **edits) -> None:
+    """Deploys the polling proxy with a file provider of its own, and with metrics on the port of the ping."""
+    variables = {
+        f"{RESOLVER}CASERVER": bed.pebble.directory,
+        f"{RESOLVER}EMAIL": "admin@one.test",
+        "TRAEFIK_PROVIDERS_FILE_FILENAME": "/own.yml",
+        "TRAEFIK_ENTRYPOINTS_METRICS_ADDRESS": ":8082",
+    }
+    traefik = {"image": bed.traefik_image, "configs": [{"source": "own", "target": "/own.yml"}]} | edits
+    traefik["environment"] = variables | edits.get("environment", {})
+    path = bed.stack_file("proxy")
+    document = {"services": {"traefik": traefik}, "volumes": {"plugins": {}}, "configs": {"own": {"content": own}}}
+    path.write_text(json.dumps(document).replace('"RESET"', "!reset null"))
+    names = "compose", "polling", "no-failover", "acme-ca"
+    files = [f"--file={TOP}/examples/proxy/{name}.yaml" for name in names]
+    bed.cli("up", *files, f"--file={path}", *flags, ACME_CA_FILE=str(bed.pebble.certificate))
+
+
+def tasks(bed) -> list[str]:
+    return [copy["task"] for copy in bed.copies(PROXY)]
+
+
+def variables(bed) -> str:
+    return bed.shell(PROXY, "env").stdout
+
+
+def own_header(bed, host: str) -> str:
+    with contextlib.closing(connect(host, "one.test")) as connection:
+        connection.request("GET", "/")
+        return connection.getresponse().headers["X-Own"]
+
+
+def route_arrives(bed, name: str) -> None:
+    bed.up(name, site_stack({f"{name}.rule": f"Host(`one.test`) && PathPrefix(`/{name}`)"}), "--detach")
+    bed.until("the new route", lambda: visit(bed.host, "one.test", f"/{name}")[1].startswith(f"{name}-web"))
+
+
+def test_an_older_cluster_gets_a_polling_proxy(bed):
+    assert "feature level 6" in bed.text(*EVERY_HOST, status=1)
+    assert "polls the masters" in bed.proxy_up("--detach")
+    assert "TRAEFIK_PROVIDERS_HTTP_ENDPOINT" in variables(bed)
+    bed.raise_level(6)
+    assert f"{PROXY}: unchanged" in bed.text("proxy", "up")
+
+
+def test_edits_that_cannot_be_kept_are_named_and_nothing_changes(bed):
+    environment = {f"{RESOLVER}EAB_KID": "1", f"{RESOLVER}DNSCHALLENGE_PROVIDER": "exec", "CHAIN": "auth@http"}
+    configs = [{"source": "own", "target": target} for target in ("/own.yml", "/etc/traefik/traefik.yml")]
+    edits = {"environment": environment, "volumes": ["plugins:/plugins"], "configs": configs}
+    edited_deploy(bed, "# auth@http\nentryPoints: {web: {address: ':80'}}", **edits)
+    before = tasks(bed)
+    output = bed.text(*EVERY_HOST, status=1)
+    for edit in "EAB_KID", "DNSCHALLENGE", "@http in CHAIN", "@http in /own.yml", "/plugins", "traefik/traefik.yml":
+        assert edit in output
+    assert "nothing was changed" in bed.text("proxy", "up", "--update", status=1)
+    assert tasks(bed) == before and bed.get("acme")["server"] == ""
+
+
+def test_an_update_keeps_the_users_file_provider(bed):
+    edited_deploy(bed, environment={READ_TIMEOUT: "RESET"})
+    bed.serial = bed.pebble.visit(bed.host, "one.test", "/")[0]
+    assert f"{PROXY}: unchanged" in bed.text("proxy", "up")
+    assert "keeps its custom image" in bed.text("proxy", "up", "--update")
+    assert f"{READ_TIMEOUT}=2h" in variables(bed) and "PROVIDERS_HTTP" not in variables(bed)
+    assert bed.pebble.visit(bed.host, "one.test", "/")[0] == bed.serial
+    assert own_header(bed, bed.host) == "kept"
+    for name in "first", "second":  # Traefik notices only the first replacement of a linked file by itself.
+        route_arrives(bed, name)
+    assert f"{PROXY}: unchanged" in bed.text("proxy", "up", "--update")
+
+
+def test_the_conversion_keeps_the_certificates_and_the_authority(bed):
+    issued = bed.pebble.issued()
+    assert "imported the certificates of 2 names" in bed.text(*EVERY_HOST, "--trust", f"{OUTSIDE}/32")
+    for host in bed.hosts_of_proxy():
+        assert [bed.pebble.get(host, name, "/")[0] for name in NAMES] == [bed.serial] * 2
+        assert own_header(bed, host) == "kept"
+    acme = bed.get("acme")
+    assert (acme["server"], acme["email"]) == (bed.pebble.directory, "admin@one.test")
+    assert bed.pebble.issued() == issued
+    assert "PRIVATE KEY" not in bed.text("logs", PROXY)
+    assert "proxy_certificates" in bed.text("volume", "ls")
+    assert f"{PROXY}: unchanged" in bed.text(*EVERY_HOST)
+
+    status = bed.json("proxy", "status")
+    assert status["kind"] == "every-host" and [host["serving"] for host in status["hosts"]] == [True, True]
+    assert {(site["status"], site["certificate"]) for site in status["sites"]} == {(200, "untrusted")}
+    checks = [check for check in bed.json("doctor", status=None) if check["kind"] == "site"]
+    assert {check.get("proxy") for check in checks} == {PROXY}
+
+    bed.api("POST", "sites/two.test/renew", status=200)
+    bed.until("an order at the same authority", lambda: bed.pebble.issued() > issued)
+
+
+def visitor(host: str, proxy_header: bytes = b"", forwarded: str = "") -> str:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    with socket.create_connection((host, 443)) as plain:
+        plain.sendall(proxy_header)
+        with context.wrap_socket(plain, server_hostname="one.test") as secure, secure.makefile("rb") as response:
+            secure.sendall(f"GET / HTTP/1.0\r\nHost: one.test\r\n{forwarded}\r\n".encode())
+            return response.read().decode().rpartition("\r\n\r\n")[2].split(maxsplit=2)[2].strip()
+
+
+def test_only_a_trusted_address_can_name_the_visitor(bed):
+    forwarded = "X-Forwarded-For: 198.51.100.7\r\n"
+    assert visitor(bed.host, forwarded=forwarded) == f"198.51.100.7, {OUTSIDE}"
+    assert visitor(bed.host, b"PROXY TCP4 198.51.100.8 192.0.2.1 4000 443\r\n", forwarded) == "198.51.100.8"
+    bed.cli("proxy", "up", "--trust", "none", "--detach")
+    bed.until("the update", lambda: visitor(bed.host, forwarded=forwarded) == OUTSIDE)

@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which hosts run the proxy on every host, and which image it gets. A BusyBox web server stands in for Traefik."""
+
+import pytest
+from images import entry
+from marks import needs_root
+from testbed import Namespaces, Testbed, isolate, until
+from testbed.busybox import busybox_image
+
+pytestmark = needs_root
+PROXY = "proxy-traefik"
+TRAEFIK = b"#!/bin/sh\necho OK >/www/ping\nexec httpd -f -p 0.0.0.0:8082 -h /www\n"
+
+
+@pytest.fixture(scope="module")
+def bed():
+    where = isolate("test_proxy_hosts")
+    (where / "traefik").mkdir()
+    flags = "--host-paths", str(where)
+    made = Testbed(where / "c", agents=3, agent_flags=flags, tls=True, hosts=Namespaces)
+    made.image = busybox_image(where / "traefik", entry("bin/traefik", TRAEFIK))
+    with made:
+        yield made
+
+
+def hosts_become(bed, *names: str) -> None:
+    def serving() -> list[str]:
+        return sorted(host["host"] for host in bed.json("proxy", "status", status=None)["hosts"] if host["serving"])
+
+    until(f"a proxy on {names}", lambda: serving() == list(names))
+
+
+def master_add(bed, host: str) -> int:
+    """The master is never started."""
+    bed.cli("members", "add", "--peer", host)
+    return max(member["id"] for member in bed.get("members")["members"])
+
+
+def test_invalid_flags_change_nothing(bed):
+    for flags, message, status in (
+        ("--every-host", "name the proxy's hosts with --hosts", 1),
+        ("--every-host --hosts a1,a9", "host 'a9' not found", 1),
+        ("--hosts a1", "require --every-host", 64),
+        ("--trust 10.0.0.0/33", "invalid --trust", 64),
+        ("--trust none --trust 10.0.0.0/8", "invalid --trust", 64),
+        ("--acme-email nobody", "invalid --acme-email", 64),
+    ):
+        assert message in bed.text("proxy", "up", *flags.split(), status=status)
+    assert not bed.get("services").get("services")
+
+
+def test_the_proxy_follows_the_masters_and_not_an_agents_own_claim(bed):
+    a1, a2, a3 = bed.agents
+    a3.kill()
+    a3.reap()
+    a3.arguments[a3.arguments.index("--advertise") + 1] = str(bed.masters[0].host)
+    a3.start()
+    address = f"{bed.masters[0].host}:"
+    until("the claim", lambda: any(one["http"].startswith(address) for one in bed.get("agents")["agents"]))
+
+    first = master_add(bed, a1.host)
+    bed.cli("proxy", "up", "--every-host", "--image", bed.image, "--acme-order-limit", 7, "--acme-email", "a@b.test")
+    hosts_become(bed, "a1")
+    assert bed.get("acme") == {"server": "", "ca": "", "email": "a@b.test", "order_limit": 7}
+    assert "proxy" not in bed.text("user", "ls").split()
+
+    master_add(bed, a2.host)
+    hosts_become(bed, "a1", "a2")
+    bed.cli("members", "remove", first)
+    hosts_become(bed, "a2")
+    assert f"{PROXY}: unchanged" in bed.text("proxy", "up")
+
+    bed.cli("proxy", "up", "--hosts", "masters,a1", "--detach")
+    hosts_become(bed, "a1", "a2")
+    assert "running on a1" in bed.text("proxy", "status", status=None)
+
+
+def test_an_update_never_downgrades(bed):
+    """The cluster has no agent, so nothing is pulled."""
+    with Testbed(bed.where.parent / "empty", agents=0, tls=True) as empty:
+        for before, after in (
+            ("traefik:v3.7", "traefik:v3.8"),
+            ("docker.io/library/traefik:3.7.9", "traefik:v3.8"),
+            ("traefik:v3.8.1", "traefik:v3.8.1"),
+            ("traefik:v3.10", "traefik:v3.10"),
+            ("traefik:v4.0", "traefik:v4.0"),
+            ("traefik:latest", "traefik:latest"),
+            ("registry.test/traefik:v3.7", "registry.test/traefik:v3.7"),
+        ):
+            empty.cli("proxy", "up", "-d", "--no-failover", "--image", before)
+            empty.cli("proxy", "up", "-d", "--no-failover", "--update")
+            assert empty.view(PROXY, status=None)["services"][0]["image"] == after
