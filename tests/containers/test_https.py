@@ -52,7 +52,7 @@ def user(hosts):
         del made.variables[variable]
     made.run(f"conclave login {cluster.masters[0].host} --ca {cluster.ca}", stdin=cluster.admin)
     flags = proxy_flags()
-    made.stands_for = {"--every-host": f"--every-host --hosts all {flags}"}  # No agent is on a master's host.
+    made.stands_for = {"every-host": f"every-host --hosts all {flags}"}  # No agent is on a master's host.
     made.run("conclave compose -p shop up -d", f"at https://{SHOP}/$")
     made.run(f"conclave proxy up {flags}", "will not survive.*DRBD", "created user proxy", "1 of 1")
     made.run("conclave up examples/proxy/compose.yaml", "DRBD", status=1)
@@ -137,9 +137,9 @@ def test_the_guide_serves_a_site_on_every_host(hosts, user):
         assert "shop-web" in PEBBLE.visit(agent.host, SHOP, "/cgi-bin/who")[1]
     user.type("proxy status", "running on a1$", "running on a2$", f"^https://{SHOP}/ +404 +untrusted")
     user.type("site show", SHOP)
-    user.stands_for["--trust"] = "--detach --trust"
+    user.stands_for["trust"] = "detach --trust"
     user.type("--trust", "proxy-traefik: update")
-    user.stands_for["--update"] = "--detach --update"
+    user.stands_for["update"] = "detach --update"
     user.type("--update", "proxy-traefik: unchanged")
     assert not user.left
 

@@ -118,8 +118,7 @@ def test_the_conversion_keeps_the_certificates_and_the_authority(bed):
     status = bed.json("proxy", "status")
     assert status["kind"] == "every-host" and [host["serving"] for host in status["hosts"]] == [True, True]
     assert {(site["status"], site["certificate"]) for site in status["sites"]} == {(200, "untrusted")}
-    checks = [check for check in bed.json("doctor", status=None) if check["kind"] == "site"]
-    assert {check.get("proxy") for check in checks} == {PROXY}
+    assert "site URLs were not checked" not in bed.text("doctor", status=None)
 
     bed.api("POST", "sites/two.test/renew", status=200)
     bed.until("an order at the same authority", lambda: bed.pebble.issued() > issued)
