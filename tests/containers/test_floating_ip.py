@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Deploys the example's image as FLOATING-ADDRESS.md says, with the real keepalived and a mock of OpenStack."""
+"""Deploys the example's image as docs/reference/FLOATING-ADDRESS.md says, with keepalived and a mock of OpenStack."""
 
 import subprocess
 

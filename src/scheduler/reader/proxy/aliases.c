@@ -31,7 +31,7 @@ static uint32_t bit_named(const struct proxy_profile *p, const char *name) {
     return bit_of(p, profile_entry_point(p, (struct proxy_span){name, strlen(name)}));
 }
 
-/* Some files prefix the names with that of their project, as in appwrite_websecure. */
+/* Some files prefix the names with their project's name and an underscore. */
 static uint32_t alias_find(const struct proxy_profile *p, const char *stack, struct proxy_span name) {
     size_t len = strlen(stack);
     if (name.len > len + 1 && !strncmp(name.at, stack, len) && name.at[len] == '_')
