@@ -28,7 +28,6 @@ services:
     healthcheck: {x-http: /ping, x-port: 8082, interval: 5s, start_period: 1m, start_interval: 500ms}
     x-all-networks: true
     x-proxy: certificates
-    x-drain: 8s # Gives a floating address time to leave a drained host.
     restart: always
     deploy:
       mode: global

@@ -5,7 +5,6 @@ stands in for the proxy. The arguments are passed to pytest, for example -k vrrp
 
 import contextlib
 import os
-import re
 import subprocess
 import sys
 import time
@@ -14,7 +13,7 @@ import pytest
 from rig import PATIENCE, WHERE, enter  # isort: skip (it adds tests/lib to the path)
 
 import floating_ip
-from cluster import TOP, Node, wait_until
+from cluster import Node, wait_until
 from floating_site import KEEPALIVED, PublicSite, TwoInterfaceHosts
 from images import entry
 from stack_hosts import NET, Load
@@ -35,9 +34,8 @@ services:
     stop_signal: SIGKILL
     x-all-networks: true
     x-proxy: routes
-    x-drain: DRAIN
     deploy: {mode: global, update_config: {monitor: 0s}}
-""".replace("DRAIN", re.search(r"x-drain: (\w+)", (TOP / "examples/proxy/every-host.yaml").read_text())[1])
+"""
 
 
 class Site(PublicSite):
@@ -154,8 +152,12 @@ def test_proxy_failure(site):
 
 def test_drain(site):
     holder = site.settled()
+    task = site.visit()[0]
     with Load([site.address]) as load:
         site.hosts.cli("agent", "drain", holder.name)
+        began = time.monotonic()
+        wait_until("another host", PATIENCE, lambda: site.visit()[0] != task, 0.1)
+        print(f"\nthe address leaves a drained host after {time.monotonic() - began:.1f} s", end="")
         wait_until("the address leaves", PATIENCE, lambda: holder not in site.holders(), 0.2)
         wait_until("the proxy stops", PATIENCE, lambda: not site.has_proxy(holder), 0.2)
         load.goes_on()
