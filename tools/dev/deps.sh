@@ -54,6 +54,7 @@ packages_of() {
     https_site | wagtail_site) echo python3-pytest openssl pebble uacme buildah ;;
     failover) echo python3-pytest keepalived socat curl jq ;;
     drills) packages_of failover ;;
+    sites) echo busybox-static pebble uacme ;;
     kernel_module) echo make flex bison bc xz-utils ;;
     traefik) echo python3-pytest openssl ;;
     tunnel) echo python3-pytest iperf3 wireguard-go wireguard-tools ;;
@@ -97,7 +98,7 @@ tools_of() {
     integration | bench) echo python node ;;
     lint) echo python node go ;;
     clients) echo python node go ;;
-    jepsen) echo go ;;
+    jepsen | sites) echo go ;;
     esac
 }
 

@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Planned changes under traffic fail no request, and the copies share the requests."""
+
+import collections
+import concurrent.futures
+import contextlib
+import itertools
+import time
+from collections.abc import Iterator, Sequence
+
+from cluster_rig import FLOATING, HOSTS, Record, Rig, failed, summary
+from images import tool
+from site_rig import PROXY, connect
+
+NAME, UPLOADS = "shop.test", "uploads.test"
+UPLOAD_S, CHUNK = 75, bytes(16384)
+KINDS = "h1", "h2", "fresh"
+
+
+def upload() -> str:
+    def chunks() -> Iterator[bytes]:
+        for _ in range(UPLOAD_S):
+            yield CHUNK
+            time.sleep(1)
+
+    try:
+        with contextlib.closing(connect(FLOATING, UPLOADS)) as connection:
+            connection.request("POST", "/upload", chunks(), {"Content-Length": str(UPLOAD_S * len(CHUNK))})
+            return connection.getresponse().read().decode()
+    except OSError as error:
+        return str(error)
+
+
+@contextlib.contextmanager
+def step(bed: Rig, title: str, hosts: Sequence[str] = (*HOSTS, FLOATING)) -> Iterator[list[Record]]:
+    with bed.traffic(title, "200ms", itertools.product(KINDS, hosts, [NAME])) as records:
+        yield records
+        time.sleep(2)
+    failures = failed(records)
+    bed.check(not failures, f"{title}: {len(failures)} of {len(records)} requests failed{summary(failures)}")
+
+
+def shares(bed: Rig, copies: int) -> None:
+    """Each proxy is judged alone, on a single open connection."""
+    bed.await_copies(NAME, copies)
+    with bed.traffic(f"shares of {copies}", "50ms", itertools.product(["h2"], HOSTS, [NAME])) as records:
+        time.sleep(5)
+    worst = 0.0
+    for host in HOSTS:
+        counts = collections.Counter(one.body for one in records if one.host == host)
+        worst = max(worst, len(counts) != copies, *(abs(n * copies / counts.total() - 1) for n in counts.values()))
+    bed.check(worst <= 0.25, f"each of {copies} copies got its share of {len(records)} requests within {worst:.0%}")
+
+
+def await_tasks(bed: Rig, service: str, count: int) -> None:
+    """Waits until the old copies have ended, because their end is what can fail a request."""
+
+    def is_settled() -> bool:
+        copies = bed.view(service)["copies"]
+        return len(copies) == count and all(copy.get("ready") for copy in copies)
+
+    bed.until(f"exactly {count} copies of {service}", is_settled, pause=1)
+
+
+def deployments(bed: Rig) -> None:
+    for version, order in (2, "start-first"), (3, "stop-first"):
+        web = bed.service([NAME], version=version, update_config={"order": order, "monitor": "0s"})
+        with step(bed, f"a {order} deployment") as records:
+            bed.deploy("shop", web=web)
+            await_tasks(bed, "shop-web", 2)
+        versions = [one.body.split()[1] for one in records if not one.error]
+        assert (versions[0], versions[-1]) == (str(version - 1), str(version)), "the traffic missed the deployment"
+    for copies in 5, 1, 3:
+        with step(bed, f"scaling to {copies}"):
+            bed.cli("scale", "shop-web", copies, "--wait", "5m")
+            await_tasks(bed, "shop-web", copies)
+        if copies > 1:
+            shares(bed, copies)
+
+
+def proxy_update(bed: Rig) -> None:
+    old = {copy["task"] for copy in bed.copies(PROXY)}
+    with step(bed, "an update of the proxy", [FLOATING]):
+        image = bed.image.replace(":base", ":next")
+        tool("umoci", "config", "--image", bed.image.removeprefix("oci:"), "--tag", "next", "--config.env=NEXT=1")
+        bed.cli("proxy", "up", "--update", "--image", image, "--wait", "5m")
+        await_tasks(bed, PROXY, 3)
+    assert not old & {copy["task"] for copy in bed.copies(PROXY)}, "the update did not replace every proxy"
+
+
+def drains(bed: Rig) -> None:
+    """The drained host's own address is left out, because a drain also stops its proxy."""
+    holder = bed.holder()
+    for host in next(one for one in bed.hosts.machines if one is not holder), holder:
+        title = f"a drain of {'the holder' if host is bed.holder() else 'another host'}"
+        with step(bed, title, [one for one in (*HOSTS, FLOATING) if one != host.address]):
+            bed.cli("agent", "drain", host.name, "--wait")
+        bed.cli("agent", "undrain", host.name)
+        bed.await_copies(NAME, 3)
+
+
+def run(bed: Rig) -> None:
+    bed.proxy_up("--address", FLOATING)
+    bed.deploy("shop", web=bed.service([NAME]))
+    bed.deploy("uploads", web=bed.service([UPLOADS], copies=1))
+    bed.await_sites([NAME, UPLOADS], [*HOSTS, FLOATING])
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        received = pool.submit(upload)
+        deployments(bed)
+    sent = UPLOAD_S * len(CHUNK)
+    bed.check(received.result() == str(sent), f"an upload of {sent} bytes in {UPLOAD_S} s: {received.result()} arrived")
+    proxy_update(bed)
+    drains(bed)
+    bed.check_posts()
