@@ -28,6 +28,7 @@ def test_the_proxy_serves_through_every_host_and_its_token_reads_the_routes():
     with Testbed(where / "c", agents=2, agent_flags=flags, tls=True, images=True, hosts=Namespaces) as bed:
         assert "not deployed" in bed.text("proxy", "status", status=1)
         bed.up("shop", SITE, "--detach")
+        assert "exited right after its start" in bed.text("proxy", "up", "--image", bed.image, status=1)
         bed.cli("proxy", "up", "--image", image)
         [copy] = bed.copies(PROXY)
         for agent in bed.agents:

@@ -2,15 +2,15 @@
 # ./dev containers NAME [ARG...]: the long runs of tests/containers.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
-[[ ${1:-} =~ ^(address_moves|applications|crash_matrix|drills|encrypted_tunnel|failover|figures|first_pull|real_names|shop|shop_data|site_recovery|tenant_nginx|traefik|tunnel|tutorial|wagtail_site)$ ]] ||
+[[ ${1:-} =~ ^(address_moves|applications|crash_matrix|drills|encrypted_tunnel|failover|figures|first_pull|proxy_conversion|real_names|shop|shop_data|site_recovery|tenant_nginx|traefik|tunnel|tutorial|wagtail_site)$ ]] ||
     usage_error "say address_moves, applications, crash_matrix, drills, encrypted_tunnel, failover, figures," \
-        "first_pull, real_names, shop, shop_data, site_recovery, tenant_nginx, traefik, tunnel, tutorial or" \
-        "wagtail_site"
+        "first_pull, proxy_conversion, real_names, shop, shop_data, site_recovery, tenant_nginx, traefik, tunnel," \
+        "tutorial or wagtail_site"
 [[ $1 != site_recovery || ${2:-} =~ ^(s3|sftp)$ ]] || usage_error "specify the storage: s3 or sftp"
 prepare_scripts "tests/containers/$1.py"
 [[ -n ${CONCLAVE_BIN:-} ]] || build_release # a binary that is given is used as it is
 python=python3
-if [[ $1 =~ ^(address_moves|applications|drills|encrypted_tunnel|failover|first_pull|real_names|shop|shop_data|site_recovery|tenant_nginx|traefik|tunnel|tutorial|wagtail_site)$ ]]; then
+if [[ $1 =~ ^(address_moves|applications|drills|encrypted_tunnel|failover|first_pull|proxy_conversion|real_names|shop|shop_data|site_recovery|tenant_nginx|traefik|tunnel|tutorial|wagtail_site)$ ]]; then
     set=${1/tenant_nginx/applications}
     set=${set#encrypted_}
     set=${set/address_moves/failover}

@@ -54,6 +54,7 @@ packages_of() {
     https_site | wagtail_site) echo python3-pytest openssl pebble uacme buildah ;;
     failover) echo python3-pytest keepalived socat curl jq ;;
     drills) packages_of failover ;;
+    proxy_conversion) packages_of failover && packages_of https_site ;;
     sites) echo busybox-static pebble uacme ;;
     kernel_module) echo make flex bison bc xz-utils ;;
     traefik) echo python3-pytest openssl ;;

@@ -1,19 +1,47 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Reads files in the running proxy, where they have the paths that its settings use. */
+ * Finds the running proxy, confirms its start, and reads files in it, where they have the paths that its settings use. */
 #include <errno.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "cli/proxy/proxy.h"
 #include "cli/task/exec.h"
+#include "cli/term/interrupt.h"
 
-const CopyRow *container_find(const struct example *e) {
-    for (size_t i = 0; i < e->before->n_copies; i++) {
-        const CopyRow *copy = e->before->copies[i];
+#define START_MS 4000 /* The single proxy's script sleeps for 2 seconds before it starts Traefik. */
+#define POLL_MS  250
+
+static const CopyRow *running_copy(const ServiceView *view) {
+    for (size_t i = 0; view && i < view->n_copies; i++) {
+        const CopyRow *copy = view->copies[i];
         if (copy->task && copy->state && !strcmp(copy->state, "TASK_RUNNING") && !copy->silent) return copy;
     }
     return NULL;
+}
+
+const CopyRow *container_find(const struct example *e) {
+    return running_copy(e->before);
+}
+
+int container_start_confirm(struct example *e) {
+    struct service_client *c = &e->client;
+    const CopyRow *before = container_find(e);
+    const char *task = NULL;
+    if (before && !before->failures) return 0;
+    for (uint64_t end_ms = clock_mono_ms() + START_MS; clock_mono_ms() < end_ms; interrupt_sleep_ms(POLL_MS)) {
+        ServiceView *view = NULL;
+        if (interrupted()) return EXIT_INTERRUPTED;
+        int rc = service_look(c, PROXY_SERVICE, &c->arena, &view);
+        if (rc) return rc;
+        if (view && !view->n_copies) return 0; /* Its user has scaled it to zero. */
+        const CopyRow *copy = running_copy(view);
+        if (!copy || (task && strcmp(task, copy->task) != 0))
+            return err_set(&c->err, ERR_IO, "the proxy exited right after its start; see conclave logs " PROXY_SERVICE);
+        task = copy->task;
+    }
+    return 0;
 }
 
 static int output_read(struct service_client *c, int fd, char **ret) {

@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "cli/proxy/proxy.h"
+#include "services/spec/authority.h"
 #include "wire/overlay/proxy_file.h"
 
 #define HTTP_PROVIDER      "TRAEFIK_PROVIDERS_HTTP"
@@ -122,8 +123,7 @@ static void polling_check(struct migration *m) {
         migration_obstacle(m, "the custom command; start Traefik without flags, and use TRAEFIK_ variables");
     else if (has_script(spec) && strstr(spec->arguments[0], "TRAEFIK_PROVIDERS_"))
         migration_obstacle(m, "the provider settings in the command; move them to the environment");
-    if (*endpoint && !text_ends(endpoint, "/conclave/v1/traefik"))
-        migration_obstacle(m, "the custom " ENDPOINT_VARIABLE);
+    if (*endpoint && !text_ends(endpoint, PROXY_PROVIDER_PATH)) migration_obstacle(m, "the custom " ENDPOINT_VARIABLE);
     if (!spec->all_networks || !spec->n_networks)
         migration_obstacle(m, "the network settings; the proxy requires x-all-networks and no network_mode");
     for (size_t i = 0; i < spec->n_environment; i++)

@@ -106,7 +106,10 @@ void image_update(struct example *e, const Spec *example, Spec *spec);
 
 /* Returns NULL unless a copy of the deployed proxy is running. */
 const CopyRow *container_find(const struct example *e);
-/* Runs a shell script in that copy, and returns its output in the client's arena. `argument` becomes $1. */
+/* The single proxy has no health check, so it counts as up before Traefik has read its settings. This fails if the copy
+ * exits within a few seconds. It returns at once if the proxy ran without failures before this command. */
+int container_start_confirm(struct example *e);
+/* Runs a shell script in the running copy, and returns its output in the client's arena. `argument` becomes $1. */
 int container_run(struct example *e, const char *script, const char *argument, char **ret);
 
 /* ---- migration.c ---- */

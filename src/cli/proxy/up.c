@@ -66,6 +66,8 @@ static int stacks_deploy(struct proxy_up *u, const char *directory) {
     /* Traefik requests its certificates as it starts, so the address comes first. */
     if (rc == 0 && address_rc == 0 && has_address) address_rc = example_deploy(&u->address);
     if (rc == 0 && address_rc == 0) rc = proxy_deploy(u);
+    if (rc == 0 && address_rc == 0 && !u->floating.every_host && !u->waiting.detach)
+        rc = container_start_confirm(&u->proxy);
     if (rc == 0 && address_rc == 0 && has_address && !u->waiting.detach) {
         address_rc = address_await(&u->address);
         if (address_rc == ERR_IO && working) address_restore(&u->address, working);

@@ -55,4 +55,7 @@ bool author_has_full_access(const char *author);
 /* Whether a proxy in `proxy_role` counts as the entry point of the sites in `site_role`. */
 bool proxy_serves_role(const Conclave__Services__Spec *proxy, const char *proxy_role, const char *site_role);
 
+/* The route that a Traefik with the HTTP provider polls. */
+#define PROXY_PROVIDER_PATH "/conclave/v1/traefik"
+
 #endif

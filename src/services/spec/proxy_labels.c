@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "base/slab.h"
+#include "services/spec/authority.h"
 
 typedef Conclave__Services__Spec Spec;
 
@@ -117,11 +118,10 @@ static bool is_called_traefik(const char *text) {
 }
 
 bool spec_runs_proxy(const Spec *spec) {
-    static const char provider[] = "/conclave/v1/traefik";
     for (size_t i = 0; i < spec->n_arguments; i++)
-        if (strstr(spec->arguments[i], provider)) return true;
+        if (strstr(spec->arguments[i], PROXY_PROVIDER_PATH)) return true;
     for (size_t i = 0; i < spec->n_environment; i++)
-        if (strstr(spec->environment[i]->value, provider)) return true;
+        if (strstr(spec->environment[i]->value, PROXY_PROVIDER_PATH)) return true;
     return is_called_traefik(spec->image) || is_called_traefik(spec->stack_service) ||
            (spec->n_entrypoint && is_called_traefik(spec->entrypoint[0])) ||
            (spec->n_arguments && is_called_traefik(spec->arguments[0]));
