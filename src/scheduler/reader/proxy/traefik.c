@@ -251,10 +251,11 @@ static void router_adapt(struct settings *s, const struct router_reading *readin
 }
 
 /* Traefik retries only requests that it has not begun to send, so none arrives twice. An idle connection to a machine
- * that has lost its power would swallow the next request, so those connections are closed early. */
+ * that has lost its power would swallow the next request, so those connections are closed early. Concurrent requests
+ * share the round robin, so each attempt can reach the same dead copy: with two copies, N attempts lose 1 in 2^N. */
 static void own_objects_add(struct settings *s) {
     static const char *const settings[][2] = {
-        {"http" STEP "middlewares" STEP RETRY STEP "retry" STEP "attempts", "8"},
+        {"http" STEP "middlewares" STEP RETRY STEP "retry" STEP "attempts", "20"},
         {"http" STEP "serversTransports" STEP TRANSPORT STEP "forwardingTimeouts" STEP "dialTimeout", "500ms"},
         {"http" STEP "serversTransports" STEP TRANSPORT STEP "forwardingTimeouts" STEP "idleConnTimeout", "200ms"},
         {"http" STEP "serversTransports" STEP TRANSPORT STEP "maxIdleConnsPerHost", "200"},
