@@ -13,7 +13,7 @@ else()
 endif()
 
 add_library(conclave_options INTERFACE)
-target_compile_features(conclave_options INTERFACE c_std_11)
+target_compile_features(conclave_options INTERFACE c_std_23)
 target_compile_definitions(conclave_options INTERFACE _GNU_SOURCE CONCLAVE_VERSION="${PROJECT_VERSION}")
 target_include_directories(conclave_options INTERFACE "${PROJECT_SOURCE_DIR}/src")
 target_compile_options(conclave_options INTERFACE

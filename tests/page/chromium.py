@@ -9,7 +9,7 @@ from cluster import HTTP, TOP
 PACKAGES = TOP / "build" / "page-tests"
 if not (PACKAGES / "installed").exists():
     sys.exit("Playwright and axe-core are missing: run bash tests/page/install.sh")
-sys.path.insert(0, str(PACKAGES / "python"))
+sys.path.insert(0, str(PACKAGES / f"python{sys.version_info.major}.{sys.version_info.minor}"))
 from playwright.sync_api import expect, sync_playwright  # noqa: E402
 
 WAIT_MS = 60_000

@@ -14,7 +14,7 @@
 
 static char texts[4][400];
 static uint8_t status[70000];
-static const uint8_t uuid[16] = "0123456789abcdef";
+static const uint8_t uuid[] = "0123456789abcdef"; /* 16 bytes are used */
 
 /* Numbers around every change of a varint's length, and the largest. */
 static uint64_t number(struct rng *rng, unsigned bits) {

@@ -280,7 +280,7 @@ static void what_waits_for_a_slow_disk_is_bounded_and_goes_out_in_pieces(void **
 
 static void a_record_that_no_state_can_hold_is_refused(void **unused) {
     (void)unused;
-    static const uint8_t short_uuid[15] = {1}, text[1] = "x";
+    static const uint8_t short_uuid[15] = {1}, text[1] = {'x'};
     static const uint8_t nine_cpus[] = {0x0a, 9, 0x0a, 4, 'c', 'p', 'u', 's', 0x10, 0xa8, 0x46};
     static const struct {
         enum record_kind kind;

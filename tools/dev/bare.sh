@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # ./dev bare [--suite bookworm|trixie] [--up-only | --all] [--keep] [--cache DIRECTORY]: proves the two commands on a machine
 # that has nothing. Makes a Debian root of only the essential packages and apt, clones HEAD into it at an unusual path, and
-# runs `./dev up` and `./dev package deb` there, then `./dev test unit clients`. Needs root or sudo.
+# runs `./dev up` and `./dev package deb` there, then `./dev test unit clients`. Only the tests get this machine's Go,
+# Node.js and Python, because Debian's are too old for them. Needs root or sudo.
 #   --up-only, --all    no tests, or `./dev test all`
 #   --keep              the root stays, and its directory is printed
 #   --cache DIRECTORY   keeps the packages that apt fetches and the home directory, with its downloads and a ccache
@@ -55,13 +56,27 @@ if [ -n "$kept_cache" ]; then
     binds=(--bind "$kept_cache/home" /root --bind "$kept_cache/apt" /var/cache/apt/archives)
 fi
 
+path=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+
+# toolchains_lend: makes this machine's Go, Node.js and Python available to the later commands in the root.
+toolchains_lend() {
+    local node python
+    node=$(node --print 'path.resolve(process.execPath, "../..")')
+    python=$(python3 -c 'import os, sys; print(os.path.realpath(sys.base_prefix))')
+    binds+=(--bind "$(go env GOROOT)" /opt/lent/go --bind "$python" /opt/lent/python --bind "$node" /opt/lent/node)
+    mkdir -p "$root/opt/lent/bin"
+    ln -sf ../go/bin/{go,gofmt} ../python/bin/python3 ../node/bin/{node,npm} "$root/opt/lent/bin"
+    path=/opt/lent/bin:$path
+}
+
 in_root() { # in_root COMMAND: runs it in the clone, with a bare environment
     bash tools/dev/enter.sh "${binds[@]}" "$root" "$inside" env -i HOME=/root TERM=dumb LANG=C.UTF-8 \
-        PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "${settings[@]}" bash -euc "$1"
+        PATH="$path" "${settings[@]}" bash -euc "$1"
 }
 
 if [ -n "$root" ]; then
     [ -d "$root$inside" ] || usage_error "$root is not a root that ./dev bare --keep has left"
+    toolchains_lend
     in_root "$command"
     exit
 fi
@@ -131,6 +146,7 @@ step up 1800 './dev up
     build/conclave dev down'
 step package 900 './dev package deb'
 if [ "$tests" != none ]; then
+    toolchains_lend
     step test 4200 "./dev test $tests"
     grep -aE ' s of CPU +[0-9]+ passed' "$said/test.log" >&2
     tail -n 1 "$said/test.log" >&2

@@ -2,9 +2,8 @@
 # ./dev deps [SET...]: installs packages and does nothing else. Without a SET, everything.
 # tools/dev/deps.sh --of-bookworm SET...: prints the packages of these sets on Debian 12, for a root of it.
 #
-# Debian's packages are installed when they are missing; when none is, apt is not asked at all. node with npm, go and
-# python3 are taken from PATH when they are there, whoever built them; Debian's are installed only where one is missing,
-# never over another (Debian's npm and a foreign nodejs exclude each other).
+# Debian's packages are installed when they are missing; when none is, apt is not asked at all. The tests also require
+# Node.js, Go and Python in versions that Debian lacks. Those must be on PATH, and are only checked.
 #
 # The sets name the packages of Debian 12, and package_here says what other systems take for them.
 #
@@ -13,9 +12,9 @@
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
-node_major_min=18
-go_version_min=1.19
-python_version_min=3.11
+node_version_min=26
+go_version_min=1.27
+python_version_min=3.15
 
 # slurm-client has no service of its own, but depends on munge.
 service_packages=(docker-registry etcd-server iperf3 keepalived man-db munge openssh-server podman slurm-client slurmctld slurmd)
@@ -106,57 +105,32 @@ tools_of() {
 # version_at_least HAVE WANT: compares dotted numbers.
 version_at_least() { [ "$(printf '%s\n%s\n' "$1" "$2" | sort -V | head -n 1)" = "$2" ]; }
 
-# missing_tool_packages NAME: prints Debian's packages for a tool that is not on PATH; refuses one that is too old.
-missing_tool_packages() {
+# tool_require NAME VERSION COMMAND...: fails unless the command prints this version or a later one.
+tool_require() {
     local have
+    have=$("${@:3}" 2>/dev/null | grep -oE -m 1 '[0-9]+(\.[0-9]+)+' | head -n 1) || true
+    version_at_least "${have:-0}" "$2" ||
+        die "the tests require $1 $2 or later, but PATH has ${have:-none}: install it, and run the command again"
+}
+
+# missing_tool_packages NAME: checks a tool on PATH, and prints the packages that must be installed for it.
+missing_tool_packages() {
     case $1 in
-    node)
-        if ! command -v node >/dev/null; then
-            echo nodejs npm
-            return
-        fi
-        have=$(node --version)
-        have=${have#v}
-        version_at_least "$have" "$node_major_min" ||
-            die "node $have on PATH is older than $node_major_min and is left alone: update it, or take it off PATH"
-        if ! command -v npm >/dev/null; then
-            # Debian's node without its npm is the one case where Debian's npm fits.
-            if [ "$(dpkg-query -W -f='${Maintainer}' nodejs 2>/dev/null | grep -c 'debian')" = 1 ] &&
-                [ "$(readlink -f "$(command -v node)")" = /usr/bin/node ]; then
-                echo npm
-            else
-                die "node $have is on PATH without npm, and Debian's npm cannot stand beside it: install the npm of your node"
-            fi
-        fi
-        ;;
     npm-or-pip) # without npm, web/build.sh fetches it with pip
         if ! command -v npm >/dev/null; then
             command -v python3 >/dev/null || echo python3
             python3 -c 'import pip' 2>/dev/null || echo python3-pip-whl ca-certificates
         fi
         ;;
-    go)
-        if ! command -v go >/dev/null; then
-            echo golang-go
-            return
-        fi
-        have=$(go version | sed -nE 's/.* go([0-9]+(\.[0-9]+)*).*/\1/p')
-        version_at_least "$have" "$go_version_min" ||
-            die "go $have on PATH is older than $go_version_min and is left alone: update it, or take it off PATH"
+    node)
+        tool_require Node.js "$node_version_min" node --version
+        command -v npm >/dev/null || die "the tests require npm: install the one that comes with Node.js"
         ;;
+    go) tool_require Go "$go_version_min" go version ;;
     python)
-        if ! command -v python3 >/dev/null; then
-            echo python3 python3-venv
-            return
-        fi
-        have=$(python3 -c 'import platform; print(platform.python_version())')
-        version_at_least "$have" "$python_version_min" ||
-            die "python3 $have on PATH is older than $python_version_min and is left alone: update it, or take it off PATH"
-        if ! python3 -c 'import venv, ensurepip' 2>/dev/null; then
-            [ "$(readlink -f "$(command -v python3)")" = "$(readlink -f /usr/bin/python3)" ] ||
-                die "python3 $have on PATH lacks the modules venv and ensurepip: add them to that python3"
-            echo python3-venv
-        fi
+        tool_require Python "$python_version_min" python3 --version
+        python3 -c 'import venv, ensurepip' 2>/dev/null ||
+            die "the tests require the Python modules venv and ensurepip: add them to the python3 on PATH"
         ;;
     esac
 }

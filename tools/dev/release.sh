@@ -32,8 +32,8 @@ if [ ! -x "$kept/conclave" ]; then
     trap 'rm -rf "$work"' EXIT
     git archive "$commit" | tar -x -C "$work"
     # -O1 without debug information compiles fastest of what is still quick enough to run under load. Releases
-    # before 0.3.0 have no precompiled header, and ignore that option.
-    if ! { cmake -DCONCLAVE_PRECOMPILE=ON -S "$work" -B "$work/build/out" -G Ninja -DCONCLAVE_TESTS=OFF -DCMAKE_BUILD_TYPE=Release \
+    # before 0.3.0 have no precompiled header, and ignore that option. Those before 0.6.0 are not valid C23.
+    if ! { cmake -DCONCLAVE_PRECOMPILE=ON -DCMAKE_C_STANDARD=17 -S "$work" -B "$work/build/out" -G Ninja -DCONCLAVE_TESTS=OFF -DCMAKE_BUILD_TYPE=Release \
         -DCMAKE_C_FLAGS_RELEASE="$level -DNDEBUG" && cmake --build "$work/build/out" --target conclave --parallel "$jobs"; } \
         >"$kept/build.log" 2>&1; then
         tail -n 40 "$kept/build.log" >&2

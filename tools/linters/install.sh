@@ -9,11 +9,11 @@ python=$(python3 -c 'import os, sys; print(os.path.realpath(sys.executable), sys
 versions=$(cat "$here/requirements.txt" "$here/package-lock.json" "$web/package-lock.json" - <<<"$python" | sha256sum)
 home=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/conclave/linters-${versions:0:16}
 
-# npm_install FROM TO: installs the packages that the lock file in FROM names.
+# npm_install FROM TO [OPTION...]: installs the packages that the lock file in FROM names.
 npm_install() {
     mkdir -p "$2"
     cp "$1/package.json" "$1/package-lock.json" "$2"
-    (cd "$2" && npm ci --ignore-scripts --omit=optional --prefer-offline --no-audit --no-fund --no-update-notifier)
+    (cd "$2" && npm ci --ignore-scripts "${@:3}" --prefer-offline --no-audit --no-fund --no-update-notifier)
 }
 
 mkdir -p "$(dirname "$home")"
@@ -27,7 +27,7 @@ if [ ! -e "$home/installed" ]; then
         "$home/venv/bin/python" -m pip install --quiet --disable-pip-version-check --no-compile --no-deps \
             --only-binary :all: -r "$here/requirements.txt"
         npm_install "$here" "$home"
-        npm_install "$web" "$home/page"
+        npm_install "$web" "$home/page" --omit=optional
     } >&2
     touch "$home/installed"
 fi

@@ -10,7 +10,7 @@ set(base buf.c check.c clock.c crc32c.c err.c number.c oom_score.c text_file.c)
 list(TRANSFORM common PREPEND ../common/)
 list(TRANSFORM base PREPEND ../../base/)
 add_executable(conclave_shim program.c ${sources} ${common} ${base})
-target_compile_features(conclave_shim PRIVATE c_std_11)
+target_compile_features(conclave_shim PRIVATE c_std_23)
 target_compile_definitions(conclave_shim PRIVATE _GNU_SOURCE)
 target_include_directories(conclave_shim PRIVATE "${PROJECT_SOURCE_DIR}/src")
 target_compile_options(conclave_shim PRIVATE -Os -Wall -Wextra -ffunction-sections -fdata-sections ${CONCLAVE_LIKE_AMD64}

@@ -79,7 +79,7 @@ static bool reaches(const struct log_range *range, const struct archive_row *row
     return row->index + 1 >= range->first;
 }
 
-static int unreachable(const struct log_source *source, uint64_t oldest, uint64_t at, struct err *err) {
+static int unreachable_explain(const struct log_source *source, uint64_t oldest, uint64_t at, struct err *err) {
     const struct log_range *range = log_source_range(source);
     int rc = log_source_damage(source, err);
     if (rc && at > range->last) return rc;
@@ -146,7 +146,7 @@ int replay_open(struct log_source *source, uint64_t at, bool oldest, struct repl
     uint64_t end = range->last > r.index ? range->last : r.index; /* the log may have nothing after the snapshot */
     bool helpless = rc == 1 || rc == ERR_CORRUPT || rc == ERR_NOT_FOUND;
     if (helpless && range->first == 1) rc = 0; /* the whole log is there */
-    if (rc == 1 || (rc == 0 && (at > end || at < begins))) rc = unreachable(source, begins, at, err);
+    if (rc == 1 || (rc == 0 && (at > end || at < begins))) rc = unreachable_explain(source, begins, at, err);
     if (rc) {
         replay_done(&r);
         return rc;
