@@ -11,15 +11,11 @@
 #include "scheduler/agents/points.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/agents/volume_orders.h"
-#include "scheduler/planner/drain_group.h"
-#include "scheduler/planner/placement.h"
 #include "scheduler/planner/replica_verdict.h"
-#include "scheduler/planner/volumes/volume_space.h"
 #include "scheduler/state/volumes/inventory.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "wire/protobuf.h"
 
-#define TARGETS_MAX  256 /* machines that a drain judges at a time */
 #define END_AGAIN_MS 500
 
 /* ---- reports ---- */
@@ -231,68 +227,4 @@ void agents_moves_watch(struct agents *a, uint64_t now_ms) {
         (void)leader_propose(
             a->lead, NULL, COMMAND(volume_stay, .volume = v->number, .move = v->move, .why = (char *)why), NULL, NULL);
     }
-}
-
-/* Returns the volume whose turn it is, or NULL. One moves at a time, so that only one service is down. */
-static const struct volume *drained_volume(const struct state *state, const struct agent *agent, uint64_t last) {
-    const struct volume *first = NULL, *next = NULL;
-    for (const struct volume *v = NULL; (v = neighbour_after(state_volumes_of(state, agent), v));) {
-        if (v->phase == VOLUME_MOVING) return NULL;
-        if (!volume_movable(v) || *v->failure || !(agent->move_volumes || v->follows_drain)) continue;
-        if (!first) first = v;
-        if (!next && v->number > last) next = v;
-    }
-    return next ? next : first;
-}
-
-static bool target_fits(struct agents *a, const struct volume *volume, const struct agent *agent) {
-    const struct service *misfit;
-    return placement_of_volume(a->lead->state, volume, agent, agents_offerable(a, agent->number), &misfit).misfit ==
-           MISFIT_NONE;
-}
-
-static bool has_space(struct agents *a, const struct agent *agent, uint64_t bytes) {
-    return space_lacking(a->lead->state, agent, agents_free_bytes(a, agent), bytes) == 0;
-}
-
-/* Prefers the machine of the volume's secondary, and then that of the volumes that are mounted with it. Otherwise, it
- * takes the one with the fewest volumes among the next machines that fit, if possible with room for the whole group. A
- * disk that seems too small comes last: its file system may compress, and a failed move tells the user why. */
-static const struct agent *target_choose(struct agents *a, struct agent_link *l, const struct volume *volume) {
-    const struct state *state = a->lead->state;
-    const struct agent *best = volume_secondary(state, volume);
-    struct drain_group group;
-    uint32_t lowest_cost = UINT32_MAX;
-    if (best && target_fits(a, volume, best)) return best;
-    drain_group_find(state, volume, &group);
-    const uint64_t bytes = volume_space_needed(volume);
-    if (group.destination && target_fits(a, volume, group.destination) && has_space(a, group.destination, bytes))
-        return group.destination;
-    best = NULL;
-    for (unsigned n = 0; n < TARGETS_MAX; n++) {
-        const struct agent *agent = state_agent_next(state, l->volumes.target);
-        l->volumes.target = agent ? agent->number : 0;
-        if (!agent) break;
-        const struct volume_list *there = state_volumes_of(state, agent);
-        uint32_t cost = there ? there->count : 0;
-        if (cost >= lowest_cost || !target_fits(a, volume, agent)) continue;
-        if (!drain_group_fits(state, &group, agent) || !has_space(a, agent, group.bytes)) cost += AGENT_VOLUMES_MAX + 1;
-        if (!has_space(a, agent, bytes)) cost += 2 * (AGENT_VOLUMES_MAX + 1);
-        if (cost >= lowest_cost) continue;
-        best = agent;
-        lowest_cost = cost;
-    }
-    return best;
-}
-
-void agents_volumes_drain(struct agents *a, struct agent_link *l) {
-    const struct agent *agent = state_agent(a->lead->state, l->agent);
-    const struct volume *volume =
-        agent && agent->drained ? drained_volume(a->lead->state, agent, l->volumes.drained) : NULL;
-    if (!volume) return;
-    const struct agent *target = target_choose(a, l, volume);
-    if (target || l->volumes.target == 0) l->volumes.drained = volume->number; /* else the search goes on */
-    if (target)
-        (void)leader_propose(a->lead, NULL, COMMAND(volume_move, .volume = volume->number, .agent_id = target->id),
-                             NULL, NULL);
 }

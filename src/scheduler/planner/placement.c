@@ -322,7 +322,7 @@ struct placement placement_without_volumes(const struct state *state, const stru
 }
 
 static struct placement holders_judge(const struct state *state, const struct volume *volume, const struct agent *agent,
-                                      const struct service **ret_service) {
+                                      bool ignores_directories, const struct service **ret_service) {
     for (const struct claim *claim = NULL; (claim = volume_claim_after(volume, claim));) {
         const struct slot *slot = state_slot(state, claim->slot);
         const struct service *service = slot ? state_service(state, slot->service) : NULL;
@@ -330,8 +330,8 @@ static struct placement holders_judge(const struct state *state, const struct vo
         if (!version || !policy_mount(&version->policy, volume->name)) continue;
         bool stands_by =
             volume_replicated(volume) || volumes_obstacle(state, version, agent).kind == OBSTACLE_SECONDARY;
-        struct placement why = stands_by ? placement_without_volumes(state, version, agent)
-                                         : placement_judge(state, version, agent, true, NULL);
+        struct placement why = stands_by || ignores_directories ? placement_without_volumes(state, version, agent)
+                                                                : placement_judge(state, version, agent, true, NULL);
         if (why.misfit == MISFIT_NONE || (why.misfit == MISFIT_FULL && service->stopped)) continue;
         *ret_service = service;
         return why;
@@ -339,8 +339,14 @@ static struct placement holders_judge(const struct state *state, const struct vo
     return (struct placement){MISFIT_NONE, NULL};
 }
 
-struct placement placement_of_volume(const struct state *state, const struct volume *volume, const struct agent *agent,
-                                     bool ready, const struct service **ret_service) {
+static bool is_barred(const struct state *state, const struct volume *v, const struct agent *agent,
+                      bool ignores_directories) {
+    return volume_is_path(v) || (!ignores_directories && state_volume_at(state, v->role, v->name, agent->uuid)) ||
+           volume_arriving_at(state, v->role, v->name, agent) || volume_task_on(state, v, agent, NULL);
+}
+
+static struct placement movers_judge(const struct state *state, const struct volume *volume, const struct agent *agent,
+                                     bool ready, bool ignores_directories, const struct service **ret_service) {
     const struct volume *movers[VOLUMES_MOVING_MAX];
     struct placement why = {MISFIT_NONE, NULL};
     *ret_service = NULL;
@@ -349,12 +355,21 @@ struct placement placement_of_volume(const struct state *state, const struct vol
     if (!agent_keeps_volumes(agent)) return (struct placement){MISFIT_TOO_OLD, "support persistent volumes"};
     if (agent->ephemeral) return (struct placement){MISFIT_EPHEMERAL, NULL};
     for (uint32_t i = 0, count = volume_companions(state, volume, movers); i < count && why.misfit == MISFIT_NONE; i++)
-        why = volume_is_path(movers[i]) || state_volume_at(state, movers[i]->role, movers[i]->name, agent->uuid) ||
-                      volume_arriving_at(state, movers[i]->role, movers[i]->name, agent) ||
-                      volume_task_on(state, movers[i], agent, NULL)
+        why = is_barred(state, movers[i], agent, ignores_directories)
                   ? (struct placement){MISFIT_VOLUME, movers[i]->name}
-                  : holders_judge(state, movers[i], agent, ret_service);
+                  : holders_judge(state, movers[i], agent, ignores_directories, ret_service);
     return why.misfit == MISFIT_NONE && !ready ? (struct placement){MISFIT_NOT_READY, NULL} : why;
+}
+
+struct placement placement_of_volume(const struct state *state, const struct volume *volume, const struct agent *agent,
+                                     bool ready, const struct service **ret_service) {
+    return movers_judge(state, volume, agent, ready, false, ret_service);
+}
+
+struct placement placement_of_volume_once_cleared(const struct state *state, const struct volume *volume,
+                                                  const struct agent *agent, bool ready,
+                                                  const struct service **ret_service) {
+    return movers_judge(state, volume, agent, ready, true, ret_service);
 }
 
 struct placement placement_of_standby(const struct state *state, const struct volume *volume, const struct agent *agent,
@@ -365,7 +380,7 @@ struct placement placement_of_standby(const struct state *state, const struct vo
     if (agent->status != AGENT_ACTIVE) return (struct placement){MISFIT_UNREACHABLE, NULL};
     if (!agent_replicates(agent)) return (struct placement){MISFIT_TOO_OLD, ABILITY_REPLICATE};
     if (agent->ephemeral) return (struct placement){MISFIT_EPHEMERAL, NULL};
-    return holders_judge(state, volume, agent, ret_service ? ret_service : &unused);
+    return holders_judge(state, volume, agent, false, ret_service ? ret_service : &unused);
 }
 
 uint64_t placement_flees(const struct state *state, const struct slot *slot) {

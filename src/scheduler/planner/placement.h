@@ -91,6 +91,10 @@ struct placement placement_without_volumes(const struct state *state, const stru
 /* Judges the agent as the next home of a volume and its companions. *ret_service is who would not fit, or NULL. */
 struct placement placement_of_volume(const struct state *state, const struct volume *volume, const struct agent *agent,
                                      bool ready, const struct service **ret_service);
+/* The same, assuming that the agent's directories with the names of those volumes are removed first. */
+struct placement placement_of_volume_once_cleared(const struct state *state, const struct volume *volume,
+                                                  const struct agent *agent, bool ready,
+                                                  const struct service **ret_service);
 /* The same for a machine that has, or is to get, the secondary of a replicated volume. A drain is no obstacle, and only
  * this volume's writers are judged. `ret_service` may be NULL. */
 struct placement placement_of_standby(const struct state *state, const struct volume *volume, const struct agent *agent,

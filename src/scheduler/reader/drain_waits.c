@@ -3,12 +3,15 @@
 
 #include <inttypes.h>
 
+#include "scheduler/planner/drain_group.h"
+#include "scheduler/planner/volumes/volume_space.h"
 #include "scheduler/reader/misfits.h"
 #include "scheduler/reader/services/pull_reasons.h"
 #include "scheduler/reader/volumes/replica_reasons.h"
 #include "scheduler/state/services/service_steps.h"
 
 #define STATUS_ARENA (4u << 20)
+#define REASONS_MAX  3
 #define SAY(...)     (void)buf_printf(ret, __VA_ARGS__)
 
 const struct task *drain_wait_after(const struct view *view, const struct agent *agent, const struct task *task) {
@@ -69,6 +72,56 @@ static void hand_over_say(const struct state *state, const struct volume *v, str
             v->name);
 }
 
+static struct drain_verdict destination_judge(const struct view *view, const struct drain_group *group,
+                                              const struct volume *volume, const struct agent *agent) {
+    const struct soft_agent *soft = soft_agent(view->soft, agent->number);
+    const struct drain_candidate candidate = {agent, soft && soft->offerable, soft ? soft->disk_bytes : SPACE_UNKNOWN};
+    return drain_group_judge(view->state, group, volume, candidate);
+}
+
+static void rejection_say(const struct agent *agent, const struct drain_verdict *v, struct buf *ret) {
+    const struct placement why = misfit_refined(v->why, agent);
+    if (v->separates)
+        SAY("%.64s cannot hold all of the volumes that are mounted with it", agent->hostname);
+    else
+        SAY("%.64s %s%.100s", agent->hostname, misfit_words(why.misfit, agent), why.what);
+}
+
+/* Returns false, and appends nothing, if some machine can take the volume. */
+static bool no_destination_say(const struct view *view, const struct volume *volume, struct buf *ret) {
+    const struct agent *home = volume_agent(view->state, volume), *examples[REASONS_MAX];
+    struct drain_verdict verdicts[REASONS_MAX];
+    struct drain_group group;
+    unsigned count = 0;
+    drain_group_find(view->state, volume, &group);
+    for (const struct agent *a = NULL; (a = state_agent_next(view->state, a ? a->number : 0));) {
+        if (a == home || agent_given_up(a)) continue;
+        const struct drain_verdict verdict = destination_judge(view, &group, volume, a);
+        if (verdict.is_allowed) return false;
+        if (count == REASONS_MAX) continue;
+        examples[count] = a;
+        verdicts[count++] = verdict;
+    }
+    SAY("cannot move yet, because no machine can take volume %.100s", volume->name);
+    for (unsigned i = 0; i < count; i++) {
+        SAY("%s", i ? ", " : " (");
+        rejection_say(examples[i], &verdicts[i], ret);
+    }
+    SAY("%s; the drain keeps trying", count ? ")" : "");
+    return true;
+}
+
+static void volume_move_say(const struct view *view, const struct volume *volume, bool search, struct buf *ret) {
+    const bool is_waiting = volume && volume_movable(volume) && volume_agent(view->state, volume);
+    if (is_waiting && *volume->failure)
+        SAY("cannot move, because the move of volume %.100s has failed (%.300s); run the drain again to retry",
+            volume->name, volume->failure);
+    else if (is_waiting && !search)
+        SAY("is waiting for a machine that can take its volume");
+    else if (!is_waiting || !no_destination_say(view, volume, ret))
+        SAY("will move together with its volume");
+}
+
 static void copy_say(const struct view *view, const struct task *task, const struct slot *slot, bool search,
                      struct buf *ret) {
     const struct state *state = view->state;
@@ -92,9 +145,10 @@ static void copy_say(const struct view *view, const struct task *task, const str
             home.volume->name, home.volume->name);
     else if (home.agent == agent && home.volume && volume_replicated(home.volume) && !agent->keep_copies)
         hand_over_say(state, home.volume, ret);
+    else if ((home.kind > HOME_AT || home.agent == agent) && agent->move_volumes)
+        volume_move_say(view, home.agent == agent ? home.volume : NULL, search, ret);
     else if (home.kind > HOME_AT || home.agent == agent)
-        SAY("%s", agent->move_volumes ? "will move together with its volume"
-                                      : "is pinned to its volume; use --move-volumes to move both");
+        SAY("is pinned to its volume; use --move-volumes to move both");
     else if (agent->keep_copies)
         SAY("keeps running because the agent is deactivated, not draining");
     else if (old)
