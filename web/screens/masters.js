@@ -46,8 +46,9 @@ export function Alarms({ of }) {
   const grave = (alarm) => alarm.code === 'NO_QUORUM';
   const line = (alarm) => (alarm.code === 'AGENTS_UNREACHABLE' ? html`<${Unreachable} key="unreachable" />`
     : html`<p><b>${sentence(alarm.text)}</b> Next: ${alarm.next}</p>`);
-  return alarms.length > 0 && html`
+  return (alarms.length > 0 || of.operation) && html`
     <${Notice} tone=${alarms.some(grave) ? 'bad' : 'warn'}>
+      ${of.operation && html`<p><b>${sentence(of.operation)}</b></p>`}
       ${alarms.toSorted((a, b) => grave(b) - grave(a)).map(line)}
     <//>`;
 }

@@ -158,7 +158,8 @@ static int drain_judge(struct drain *d, const Conclave__Admin__Agent *a) {
     unsigned patience = MOVE_LOOKS + 2 * left.count + (secondaries ? SIDE_LOOKS : 0);
     bool moves = (a->move_volumes && volumes) || left.leaving, empty = a->running == 0 && !moves;
     if (empty && points_are_awaited(d, a)) return -1;
-    d->idle = a->running == a->n_staying && !a->has_evict_in_ms && !left.moving ? d->idle + 1 : 0;
+    const bool is_working = left.moving || a->awaits_removal;
+    d->idle = a->running == a->n_staying && !a->has_evict_in_ms && !is_working ? d->idle + 1 : 0;
     bool stuck = !empty && d->idle > (moves ? patience : 0), over = !d->wait || empty || stuck;
     if (d->o->output != OUTPUT_TABLE && over) print_row(&a->base);
     uint32_t waits = 0;

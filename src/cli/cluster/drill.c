@@ -95,7 +95,9 @@ static int drill_run(struct drill_command *d) {
         return 1;
     }
     if (d->plan) return 0;
-    if (!d->yes && !(isatty(STDIN_FILENO) && confirm("Start the drill?")))
+    const char *question =
+        plan->n_batches_at_risk ? "Start the drill, although it can fail batch tasks for good?" : "Start the drill?";
+    if (!d->yes && !(isatty(STDIN_FILENO) && confirm(question)))
         return err_set(&c->err, ERR_EXISTS, "the drill was not confirmed; use --yes to start it without a prompt");
     rc = service_post(c, API_BODY(start_drill, &d->request, &started), &c->sent);
     if (rc) return rc;

@@ -16,6 +16,12 @@ static void left_out_print(const struct service_client *c, const DrillReport *r)
                     r->checks_left_out);
 }
 
+static void ignored_print(const struct service_client *c, const DrillReport *r) {
+    for (size_t i = 0; i < r->n_ignored_services; i++)
+        service_say(c, "ignored: %s had a problem before the drill; see conclave why %s", r->ignored_services[i],
+                    r->ignored_services[i]);
+}
+
 void drill_plan_print(const struct service_client *c, const DrillReport *plan) {
     char text[32];
     bool any = false;
@@ -40,11 +46,13 @@ void drill_plan_print(const struct service_client *c, const DrillReport *plan) {
     if (!any) service_say(c, "  No service is down.");
     for (size_t i = 0; i < plan->n_notes; i++)
         service_say(c, "  %s", plan->notes[i]);
+    ignored_print(c, plan);
     left_out_print(c, plan);
 }
 
 static const char *result_cell(const void *row, char ret[CELL_BYTES]) {
     const Conclave__DrillApi__Check *check = row;
+    if (check->ignored) return "ignored";
     return check->has_worse ? cell_printf(ret, "%s", check->worse ? "worse" : "ok") : NULL;
 }
 
@@ -67,6 +75,7 @@ void drill_report_print(const struct service_client *c, const DrillReport *r) {
         list_print(OUTPUT_TABLE, check_columns, r->checks, r->n_checks, NULL);
         printf("\n");
     }
+    ignored_print(c, r);
     left_out_print(c, r);
     if (r->unobserved_ms >= 100)
         service_say(c, "No master was able to measure for %s.", seconds_text(r->unobserved_ms, text));

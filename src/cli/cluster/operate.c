@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave NOUN VERB NAME for each row of OPERATOR_COMMANDS (scheduler/state/command.h). NAME is looked up first
  * (lookup.h), so that the log has whole ids. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -38,6 +39,11 @@ struct given { /* by flags */
     bool wait, force, move_volumes;
 };
 
+static bool gives_agent_up(const struct operation *op) {
+    return op->command == COMMAND_agent_gone || op->command == COMMAND_agent_forget ||
+           op->command == COMMAND_agent_revoke;
+}
+
 /* Fills the table behind the flags that all commands have. */
 static void flags_add(const struct operation *op, struct given *given, struct flag *flag) {
     for (size_t i = 0; i < TIME_COUNT; i++) {
@@ -56,15 +62,11 @@ static void flags_add(const struct operation *op, struct given *given, struct fl
                                 false,
                                 "ID",
                                 "the task's framework, if the task ID is not unique"};
-    if (op->command == COMMAND_agent_gone)
-        *flag++ = (struct flag){"force",
-                                FLAG_BOOL,
-                                &given->force,
-                                0,
-                                0,
-                                false,
-                                "",
-                                "proceed even if the agent is responding and running tasks"};
+    if (gives_agent_up(op))
+        *flag++ = (struct flag){"force", FLAG_BOOL, &given->force, .value = "",
+                                .help = op->command == COMMAND_agent_gone
+                                            ? "proceed even if the agent is running tasks, or is cut off by a drill"
+                                            : "proceed even if the agent is cut off by a drill"};
     if (op->command != COMMAND_agent_drain) return;
     *flag++ =
         (struct flag){"wait", FLAG_BOOL, &given->wait, 0, 0, false, "", "wait until no tasks are running on the agent"};
@@ -177,17 +179,17 @@ static int target_check(const struct options *o, const struct operation *op, con
         return err_set(
             err, ERR_NOT_FOUND,
             "task %.80s has already finished; it remains listed until its framework acknowledges the final status", id);
+    if (agent && gives_agent_up(op) && !given->force && agent->cut_by_drill)
+        return err_set(err, ERR_EXISTS,
+                       "%.40s is cut off by drill %" PRIu64 ", and returns by itself; wait with conclave drill show "
+                       "--follow, or use --force",
+                       typed, agent->cut_by_drill);
     if (agent && op->command == COMMAND_agent_gone && !given->force && agent->running && agent_answers(o, agent))
         return err_set(err, ERR_EXISTS,
                        "%.40s is still online, so its tasks would be killed without a grace period; stop them first "
                        "with conclave agent drain %.40s --within 0 --wait, or use --force",
                        typed, typed);
     return 0;
-}
-
-static bool gives_agent_up(const struct operation *op) {
-    return op->command == COMMAND_agent_gone || op->command == COMMAND_agent_forget ||
-           op->command == COMMAND_agent_revoke;
 }
 
 static int operate(const struct operation *op, int argc, char **argv) {
@@ -211,7 +213,7 @@ static int operate(const struct operation *op, int argc, char **argv) {
         if (rc == 0 && gives_agent_up(op)) volumes_report_stranded(&o, lookup_text(row, "id"));
         if (rc == 0) rc = command_post(&o, op, &given, row, &err);
         if (rc) code = fail(&err);
-        if (rc == 0 && given.force)
+        if (rc == 0 && given.force && op->command == COMMAND_agent_gone)
             fprintf(stderr, "conclave: note: the agent kills its tasks only if it can reach the leader. Otherwise they "
                             "keep running: reboot the host, or kill -9 its 'conclave shim' processes\n");
         if (rc == 0 && op->command == COMMAND_agent_revoke)

@@ -242,6 +242,10 @@ static void alarms_print(Conclave__Admin__Alarm *const *alarms, size_t count, co
 
 static void status_print(const Conclave__Admin__Status *s, struct arena *arena) {
     char since[32];
+    if (s->operation) {
+        text_plain(s->operation);
+        printf("operation   %s\n", s->operation);
+    }
     if (status_exit(s) == EXIT_NO_QUORUM)
         printf(
             "health      %s: nothing is decided, and tasks run on\n"

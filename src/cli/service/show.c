@@ -565,6 +565,15 @@ static int role_point_to(struct service_client *c, const char *name, int rc) {
                    name, name);
 }
 
+/* Planned work may be the whole explanation, so it comes first. Returns its description, or NULL. */
+static char *operation_report(struct service_client *c) {
+    const Conclave__Admin__Status *status = NULL;
+    struct err ignored = {0};
+    if (api_read_leader(&c->o, API(get_status, &status), &c->arena, &ignored) || !status->operation) return NULL;
+    if (c->o.output == OUTPUT_TABLE) service_say(c, "%s.", status->operation);
+    return status->operation;
+}
+
 int why_run(int argc, char **argv, bool (*other)(const struct options *o, const char *name)) {
     struct service_client c = {.shows_only = true};
     const char *machine = NULL;
@@ -583,12 +592,14 @@ int why_run(int argc, char **argv, bool (*other)(const struct options *o, const 
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
     int rc = service_need_of(&c, argv[rest], &view);
+    char *operation = rc == 0 || rc == ERR_NOT_FOUND || rc == ERR_INVALID ? operation_report(&c) : NULL;
     if ((rc == ERR_NOT_FOUND || rc == ERR_INVALID) && (other(&c.o, argv[rest]) || framework_why(&c, argv[rest])))
         return service_client_end(&c, 0);
     if (rc == ERR_NOT_FOUND || rc == ERR_INVALID) rc = role_point_to(&c, argv[rest], rc);
     if (rc) return service_client_end(&c, rc);
     rc = service_get(&c, API(explain_service, &why, .name = view->services[0]->name, .limit = limit, .offset = offset,
                              .machine = machine ? machine_named(&c, machine) : NULL));
+    if (rc == 0) why->operation = operation;
     if (rc == 0) why_memory_add(&c, view, why);
     if (rc == 0 && why->service) site_problems_ask(&c, &why->service, 1);
     if (rc == 0 && c.o.output == OUTPUT_TABLE) why_print(&c, view, why);

@@ -22,6 +22,7 @@
 #include "scheduler/reader/backups/backup_rows.h"
 #include "scheduler/sites/alarms.h"
 #include "scheduler/sites/sites.h"
+#include "scheduler/state/drills.h"
 #include "scheduler/state/join_tokens.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/principals.h"
@@ -198,6 +199,19 @@ static int floating_ips_describe(const struct call *call, Conclave__Admin__Statu
     return 0;
 }
 
+/* Every user gets this, because it explains why their services are down. */
+static char *operation_describe(const struct call *call) {
+    const struct drill *drill = state_drill_active(call->lead->state);
+    char what[200], text[400];
+    if (!drill) return NULL;
+    drill_describe(drill, what, sizeof what);
+    const char *progress = drill->phase < DRILL_FAULT    ? "The fault is about to start"
+                           : drill->phase == DRILL_FAULT ? "The fault ends by itself"
+                                                         : "The fault has ended, and the cluster is recovering";
+    (void)snprintf(text, sizeof text, "Drill %s. %s; see conclave drill show", what, progress);
+    return arena_strndup(call->arena, text, strlen(text));
+}
+
 int api_alarms(const struct call *call, Conclave__Admin__Status *ret) {
     struct arena *arena = call->arena;
     struct alarms alarms = {0};
@@ -206,6 +220,7 @@ int api_alarms(const struct call *call, Conclave__Admin__Status *ret) {
         if (call->lead->current && floating_ips_describe(call, ret)) return ERR_LIMIT;
     }
     notes_collect(call, ret);
+    ret->operation = operation_describe(call);
     ret->alarms = arena_alloc(arena, (alarms.n + 1) * sizeof(Conclave__Admin__Alarm *));
     ret->warnings = arena_alloc(arena, (alarms.n + 1) * sizeof(Conclave__Admin__Alarm *));
     if (!ret->alarms || !ret->warnings) return ERR_LIMIT;

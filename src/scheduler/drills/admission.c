@@ -9,6 +9,7 @@
 #include "scheduler/drills/prober.h"
 #include "scheduler/drills/report.h"
 #include "scheduler/reader/drills/plan.h"
+#include "scheduler/reader/survival/entrances.h"
 #include "scheduler/state/ephemeral.h"
 #include "scheduler/state/incidents/history.h"
 
@@ -95,6 +96,7 @@ static void checks_complete(DrillReport *plan, const Request *r, struct arena *a
     }
     for (size_t i = 0; i < plan->n_checks; i++) {
         DrillCheck *c = plan->checks[i];
+        c->has_ignored = c->ignored = drill_plan_ignores(plan, c->service) || drill_plan_ignores(plan, c->proxy);
         FIELD_SET(c, whole_drill, c->predicted_ms && c->predicted_ms >= plan->duration_ms);
         if (c->whole_drill) c->predicted_ms = plan->duration_ms;
         FIELD_SET(c, allowed_ms, c->predicted_ms + plan->tolerance_ms + (c->whole_drill ? DRILL_RECONNECT_MS : 0));
@@ -112,6 +114,22 @@ static void notes_add(const struct state *state, DrillReport *plan, struct arena
     if (plan->n_masters && replace_ms && replace_ms <= plan->duration_ms)
         FIELD_APPEND(arena, plan, notes,
                      drill_text(arena, "The cut reaches voter_replace_ms, so a standby may replace a voter."));
+}
+
+/* The masters give such a task up only after the agent timeout. */
+static void batch_notes_add(const struct state *state, const Conclave__Drill__Survey *survey, struct arena *arena) {
+    DrillReport *plan = survey->plan;
+    const bool is_at_risk = drill_loses_tasks(state, plan->duration_ms);
+    const char *effect = is_at_risk ? "The cut can fail that task for good, and the drill then fails too; wait for "
+                                      "the batch, or use a shorter --duration."
+                                    : "That task keeps running, because the cut ends before agent_timeout_ms.";
+    for (size_t i = 0; i < survey->n_unrepeatable; i++)
+        FIELD_APPEND(arena, plan, notes,
+                     drill_text(arena, "Batch %" PRIu64 " has --no-requeue and a task on the target. %s",
+                                survey->unrepeatable[i], effect));
+    if (!is_at_risk) return;
+    plan->batches_at_risk = survey->unrepeatable;
+    plan->n_batches_at_risk = survey->n_unrepeatable;
 }
 
 static char *agent_refusal(const struct master_parts *parts, uint32_t number, uint64_t duration_ms,
@@ -133,6 +151,12 @@ static char *agent_refusal(const struct master_parts *parts, uint32_t number, ui
     return NULL;
 }
 
+/* A broken service that still has a working copy may be serving its users. */
+static bool is_down_already(const struct state *state, const DrillCheck *check) {
+    const struct service *service = check->ignored ? state_service_by_name(state, check->service) : NULL;
+    return service && !service_is_serving(state, service);
+}
+
 static char *refusal_find(const struct drill_host *host, const Request *r, const Conclave__Drill__Survey *survey,
                           struct arena *arena) {
     const struct drill *active = state_drill_active(host->parts->lead->state);
@@ -149,7 +173,7 @@ static char *refusal_find(const struct drill_host *host, const Request *r, const
         if (refusal) return refusal;
     }
     for (size_t i = 0; i < plan->n_checks && !r->force; i++)
-        if (plan->checks[i]->whole_drill)
+        if (plan->checks[i]->whole_drill && !is_down_already(host->parts->lead->state, plan->checks[i]))
             return drill_text(arena, "%s would be down for the whole drill; use --force to accept that",
                               plan->checks[i]->name);
     return NULL;
@@ -168,6 +192,7 @@ void drill_admit(const struct drill_host *host, const Request *r, const Conclave
     if (is_cut) short_cut_note_add(plan, arena); /* before the predictions are limited to the duration */
     checks_complete(plan, r, arena);
     if (is_cut) notes_add(lead->state, plan, arena);
+    if (is_cut) batch_notes_add(lead->state, survey, arena);
     if (drill_plan_has_master(plan, lead->leader_id)) {
         plan->election = drill_message_new(arena, &conclave__drill_api__election__descriptor);
         FIELD_SET(plan->election, predicted_ms, 2 * (uint64_t)replica_election_ms(lead->replica));

@@ -107,7 +107,8 @@ static void urls_compare(struct observer *o, const Observation *other) {
 const char *observer_down_check(const struct observer *o) {
     const int64_t now_ms = o->observation.elapsed_ms;
     for (size_t i = 0; i < o->plan->n_checks; i++)
-        if (availability_is_down(o->observation.checks[i], now_ms)) return o->plan->checks[i]->name;
+        if (!o->plan->checks[i]->ignored && availability_is_down(o->observation.checks[i], now_ms))
+            return o->plan->checks[i]->name;
     return now_ms - o->down_elsewhere_ms <= BLIND_MIN_MS ? o->down_elsewhere : NULL;
 }
 

@@ -41,7 +41,7 @@ static void check_measure(DrillCheck *check, Availability a, int64_t now_ms) {
     FIELD_SET(check, measured_ms, a.total_ms);
     FIELD_SET(check, longest_ms, a.longest_ms);
     if (a.probed) FIELD_SET(check, failed_probes, a.failed_probes);
-    FIELD_SET(check, worse, a.total_ms > check->allowed_ms);
+    if (!check->ignored) FIELD_SET(check, worse, a.total_ms > check->allowed_ms);
     if (a.total_ms) FIELD_SET(check, from_ms, a.from_ms);
     if (a.total_ms && !is_down) FIELD_SET(check, until_ms, a.until_ms);
 }
@@ -75,7 +75,7 @@ static char *check_problem(const DrillReport *r, const DrillCheck *c, const Avai
 
 /* The return of the target may have ended such an outage, so its length says nothing about a real failure. */
 static bool failover_is_unproven(const DrillReport *r, const DrillCheck *c) {
-    if (!r->duration_ms || c->whole_drill || c->worse || !c->has_from_ms) return false;
+    if (!r->duration_ms || c->whole_drill || c->worse || c->ignored || !c->has_from_ms) return false;
     return c->from_ms <= OUTAGE_MIN_MS && c->from_ms + c->longest_ms + CUT_END_ERROR_MS >= r->duration_ms;
 }
 
@@ -101,6 +101,18 @@ static char *unplanned_failures(const struct state *state, const struct drill *d
     return *list ? drill_text(arena, "there were failures outside the target (see conclave incidents)%s", list) : NULL;
 }
 
+static void task_problems_add(DrillReport *r, const Conclave__DrillApi__Tasks *tasks, struct arena *arena) {
+    const uint64_t explained = tasks->lost_as_predicted + tasks->lost_for_good;
+    if (tasks->lost_for_good)
+        FIELD_APPEND(arena, r, problems,
+                     drill_text(arena, "batch tasks with --no-requeue have failed (%" PRIu64 "); see conclave batch ls",
+                                tasks->lost_for_good));
+    if (tasks->lost > explained)
+        FIELD_APPEND(arena, r, problems,
+                     drill_text(arena, "framework tasks were lost (%" PRIu64 "); see conclave task ls",
+                                tasks->lost - explained));
+}
+
 static void problems_add(DrillReport *r, const DrillProgress *p, struct arena *arena) {
     const Conclave__DrillApi__Election *e = r->election;
     for (size_t i = 0; p->observation && i < r->n_checks && i < p->observation->n_checks; i++)
@@ -110,10 +122,7 @@ static void problems_add(DrillReport *r, const DrillProgress *p, struct arena *a
         FIELD_APPEND(arena, r, problems,
                      drill_text(arena, "the masters accepted no writes for %.1f s, but the prediction was %.1f s",
                                 SECONDS(e->first_write_ms), SECONDS(e->predicted_ms)));
-    if (r->tasks && r->tasks->lost > r->tasks->lost_as_predicted)
-        FIELD_APPEND(arena, r, problems,
-                     drill_text(arena, "framework tasks were lost (%" PRIu64 "); see conclave task ls",
-                                r->tasks->lost - r->tasks->lost_as_predicted));
+    if (r->tasks) task_problems_add(r, r->tasks, arena);
     if (r->n_checks && r->unobserved_ms > r->tolerance_ms + BLIND_MIN_MS)
         FIELD_APPEND(arena, r, problems,
                      drill_text(arena, "no master was able to measure for %.1f s, so an outage may be missing",

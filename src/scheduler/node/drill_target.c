@@ -16,12 +16,24 @@ bool drill_plan_has_master(const DrillPlan *plan, uint64_t id) {
     return false;
 }
 
+static bool is_listed(char *const *names, size_t count, const char *name) {
+    for (size_t i = 0; name && i < count; i++)
+        if (!strcmp(names[i], name)) return true;
+    return false;
+}
+
+bool drill_plan_has_machine(const DrillPlan *plan, const char *hostname) {
+    return is_listed(plan->machines, plan->n_machines, hostname);
+}
+
+bool drill_plan_ignores(const DrillPlan *plan, const char *service) {
+    return is_listed(plan->ignored_services, plan->n_ignored_services, service);
+}
+
 bool drill_plan_explains(const DrillPlan *plan, const struct incident_entry *e) {
     switch (e->kind) {
     case INCIDENT_MACHINE:
-        for (size_t i = 0; i < plan->n_machines; i++)
-            if (!strcmp(plan->machines[i], e->name)) return true;
-        return false;
+        return drill_plan_has_machine(plan, e->name);
     case INCIDENT_MACHINES:
         return e->count < plan->n_machines;
     case INCIDENT_MASTER:

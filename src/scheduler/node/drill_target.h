@@ -15,6 +15,9 @@ typedef Conclave__DrillApi__Drill DrillPlan;
 /* Returns NULL if the record's bytes are not valid. */
 DrillPlan *drill_plan_parse(const struct drill *drill, struct arena *arena);
 bool drill_plan_has_master(const DrillPlan *plan, uint64_t id);
+bool drill_plan_has_machine(const DrillPlan *plan, const char *hostname);
+/* Whether the service, which may be NULL, had a problem before the drill. */
+bool drill_plan_ignores(const DrillPlan *plan, const char *service);
 /* Whether the planned fault accounts for this failure or election, if that happens during the drill. */
 bool drill_plan_explains(const DrillPlan *plan, const struct incident_entry *entry);
 

@@ -10,9 +10,11 @@
 
 #include "conclave/admin.pb-c.h"
 #include "mesos/v1/mesos.pb-c.h"
+#include "scheduler/planner/drain_group.h"
 #include "scheduler/reader/drain_waits.h"
 #include "scheduler/reader/volumes/replica_reasons.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/drills.h"
 #include "scheduler/state/maintenance.h"
 #include "wire/arena.h"
 #include "wire/protobuf.h"
@@ -118,7 +120,11 @@ static void agent_row(struct rows *rows, const struct view *view, const struct a
     row.drained = agent_drains(a);
     row.has_shutdown = row.shutdown = a->shutdown_wall_ms && !agent_given_up(a);
     row.has_move_volumes = row.move_volumes = a->move_volumes;
+    row.has_awaits_removal = row.awaits_removal = a->move_volumes && drain_awaits_removal(view->state, a);
     row.has_ephemeral = row.ephemeral = a->ephemeral;
+    const struct drill *drill = state_drill_cutting(view->state, a->number, view->soft->cluster_ms);
+    row.has_cut_by_drill = drill != NULL;
+    row.cut_by_drill = drill ? drill->number : 0;
     row.maintenance = (char *)agent_maintenance_phase(a);
     row.region = *a->zone ? a->region : NULL;
     row.zone = *a->zone ? a->zone : NULL;

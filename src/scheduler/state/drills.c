@@ -40,6 +40,12 @@ bool drill_cuts_agent(const struct drill *drill, uint32_t agent) {
     return false;
 }
 
+const struct drill *state_drill_cutting(const struct state *state, uint32_t agent, uint64_t cluster_ms) {
+    const struct drill *d = state_drill_active(state);
+    if (!d || !drill_cuts_agent(d, agent)) return NULL;
+    return d->phase < DRILL_RECOVERING || cluster_ms < d->fault_ms + d->duration_ms + DRILL_RECONNECT_MS ? d : NULL;
+}
+
 const char *drill_kind_name(uint32_t kind) {
     static const char names[][8] = {"", "leader", "machine", "zone"};
     return names[kind];

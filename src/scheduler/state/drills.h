@@ -14,6 +14,8 @@
 #define DRILL_BYTES_MAX  (256u << 10) /* of the plan, and of the progress */
 #define DRILL_TEXT_MAX   1000
 
+#define DRILL_RECONNECT_MS 10000 /* the time that an agent gets to reconnect after a cut */
+
 /* The log stores the numbers of these three. */
 enum drill_kind { DRILL_LEADER = 1, DRILL_MACHINE, DRILL_ZONE };
 enum drill_phase {
@@ -58,6 +60,8 @@ const struct drill *state_drill_active(const struct state *state);
 size_t drill_agent_count(const struct drill *drill);
 uint32_t drill_agent(const struct drill *drill, size_t index);
 bool drill_cuts_agent(const struct drill *drill, uint32_t agent);
+/* Returns the active drill if its cut explains why the agent is, or is about to be, unreachable; otherwise NULL. */
+const struct drill *state_drill_cutting(const struct state *state, uint32_t agent, uint64_t cluster_ms);
 
 const char *drill_kind_name(uint32_t kind);
 const char *drill_phase_name(uint32_t phase);

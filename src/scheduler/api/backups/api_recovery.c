@@ -14,6 +14,7 @@
 #include "scheduler/state/backups/recovery.h"
 #include "scheduler/state/backups/restore_tests.h"
 #include "scheduler/state/points/migrations.h"
+#include "scheduler/state/drills.h"
 #include "wire/names.h"
 #include "wire/utf8.h"
 
@@ -186,6 +187,14 @@ void serve_get_recovery_plan(struct call *call) {
 /* Returns false after an error response. */
 static bool absence_require(const struct call *call, const struct agent *agent) {
     struct agents *agents = call->parts->agents;
+    const struct drill *drill = state_drill_cutting(call->lead->state, agent->number, leader_cluster_ms(call->lead));
+    if (drill) {
+        call_reply_format(call, 409,
+                          "%.64s is cut off by drill %" PRIu64 ", so it is not lost: wait with conclave drill show "
+                          "--follow",
+                          agent->hostname, drill->number);
+        return false;
+    }
     if (!agents_here(agents, agent->number) && !recovery_agent_may_reconnect(agents, agent)) return true;
     call_reply_format(call, 409, "%.64s has responded within the last %d seconds, so it is not lost: try again",
                       agent->hostname, RECOVERY_RECONNECT_MS / 1000);

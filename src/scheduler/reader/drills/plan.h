@@ -7,8 +7,6 @@
 #include "scheduler/reader/question.h"
 #include "scheduler/reader/view.h"
 
-#define DRILL_RECONNECT_MS 10000 /* the time that an agent gets to reconnect after a cut */
-
 /* Sets `plan` and `agents`, unless the target does not exist. Returns false if the prediction is incomplete. */
 bool drill_plan_make(const struct question *q, const struct view *view, struct arena *arena,
                      Conclave__Drill__Survey *ret);

@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/reader/drills/survey.h"
 
+#include "scheduler/node/drill_target.h"
 #include "scheduler/reader/drills/plan.h"
 #include "scheduler/reader/services/diagnosis.h"
+#include "scheduler/state/batches/batches.h"
 #include "scheduler/state/drills.h"
 #include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/volumes/replicas.h"
 #include "wire/prometheus.h"
 #include "wire/protobuf.h"
+
+#define IGNORED_MAX 500 /* further services with a problem block the drill, because its record is bounded */
 
 static char *agents_obstacle(const struct view *view, struct arena *arena) {
     for (const struct agent *a = NULL; (a = state_agent_next(view->state, a ? a->number : 0));) {
@@ -41,16 +45,66 @@ static char *service_obstacle(const struct diagnosis *d, struct arena *arena) {
     return NULL;
 }
 
-static void services_survey(const struct view *view, struct arena *arena, Conclave__Drill__Survey *ret) {
+/* A copy in a crash loop is ready now and then, and the service is then not in trouble. */
+static bool is_broken(const struct diagnosis *d) {
+    return d->health.trouble || d->facts.failing || d->facts.unstable;
+}
+
+/* A service that is already broken must not let one team block everyone's drills. A new plan lists such services, and
+ * the surveys of the running drill skip the same ones. */
+static bool service_ignore(const struct diagnosis *d, const DrillReport *running, struct arena *arena,
+                           DrillReport *plan) {
+    if (running) return drill_plan_ignores(running, d->service->name);
+    if (!plan || !is_broken(d) || plan->n_ignored_services == IGNORED_MAX) return false;
+    FIELD_APPEND(arena, plan, ignored_services, d->service->name);
+    return true;
+}
+
+static void services_survey(const struct view *view, const DrillReport *running, struct arena *arena,
+                            Conclave__Drill__Survey *ret) {
     int64_t budget = DIAGNOSIS_BUDGET;
-    for (const struct service *s = NULL; !ret->obstacle && (s = state_service_next(view->state, s ? s->number : 0));) {
+    for (const struct service *s = NULL; (s = state_service_next(view->state, s ? s->number : 0));) {
         struct diagnosis d;
         if (state_version(view->state, s->version)->parsed->one_off) continue;
         diagnose(view, s, &budget, &d);
-        ret->obstacle = service_obstacle(&d, arena);
-        if (d.facts.failover_pending) ret->unprotected = s->name;
+        if (!service_ignore(&d, running, arena, ret->plan)) {
+            if (!ret->obstacle) ret->obstacle = service_obstacle(&d, arena);
+            if (d.facts.failover_pending) ret->unprotected = s->name;
+        }
         diagnosis_done(&d);
     }
+}
+
+/* ---- batches ---- */
+
+static bool is_in_target(const Conclave__Drill__Survey *survey, uint32_t agent) {
+    for (size_t i = 0; i < survey->n_agents; i++)
+        if (survey->agents[i] == agent) return true;
+    return false;
+}
+
+static bool runs_in_target(const struct state *state, const struct batch *batch,
+                           const Conclave__Drill__Survey *survey) {
+    for (uint64_t number = 0; (number = bits_next(&batch->tasks, number));)
+        if (is_in_target(survey, state_task(state, number)->agent)) return true;
+    return false;
+}
+
+static void unrepeatable_list(const struct state *state, struct arena *arena, Conclave__Drill__Survey *ret) {
+    ret->unrepeatable = drill_alloc(arena, DRILL_CHECKS_MAX * sizeof *ret->unrepeatable);
+    for (const struct batch *b = NULL; (b = state_batch_next(state, b ? b->number : 0));)
+        if (b->parsed->no_requeue && ret->n_unrepeatable < DRILL_CHECKS_MAX && runs_in_target(state, b, ret))
+            ret->unrepeatable[ret->n_unrepeatable++] = b->number;
+}
+
+/* The notes of a batch outlive the records of its tasks. */
+static uint64_t lost_for_good_count(const struct state *state, const struct drill *drill, const DrillReport *plan) {
+    uint64_t count = 0;
+    for (const struct batch *b = NULL; (b = state_batch_next(state, b ? b->number : 0));)
+        for (const struct batch_note *n = NULL; b->parsed->no_requeue && (n = batch_note_after(state, b, n));)
+            count += n->cause == CAUSE_NODE_FAILED && n->wall_ms >= drill->created_wall_ms &&
+                     drill_plan_has_machine(plan, n->machine);
+    return count;
 }
 
 /* ---- tasks ---- */
@@ -75,7 +129,10 @@ static void framework_task_count(const struct state *state, const struct drill *
     ret->doubled += task->holds;
 }
 
-static void tasks_count(const struct state *state, const struct drill *drill, Conclave__DrillApi__Tasks *ret) {
+static void tasks_count(const struct state *state, const struct drill *drill, const DrillReport *plan,
+                        Conclave__DrillApi__Tasks *ret) {
+    ret->lost = ret->lost_for_good = plan ? lost_for_good_count(state, drill, plan) : 0;
+    ret->has_lost_for_good = ret->lost_for_good > 0;
     for (const struct task *t = NULL;
          (t = state_task_next(state, t ? t->number : 0)) && t->number < drill->first_task;) {
         const struct framework *f = state_framework(state, t->framework);
@@ -95,10 +152,12 @@ void drill_survey_write(struct json_writer *w, const struct question *q, const s
     arena_init(&arena, DRILL_ARENA_BYTES);
     survey.obstacle = agents_obstacle(view, &arena);
     if (!survey.obstacle) survey.obstacle = volume_work_obstacle(view->state, &arena);
-    services_survey(view, &arena, &survey);
-    if (active) tasks_count(view->state, active, &tasks);
-    survey.tasks = &tasks;
     if (q->drill_kind && !drill_plan_make(q, view, &arena, &survey)) view_fail(w);
+    const DrillReport *running = active ? drill_plan_parse(active, &arena) : NULL;
+    services_survey(view, running, &arena, &survey);
+    if (survey.plan) unrepeatable_list(view->state, &arena, &survey);
+    if (active) tasks_count(view->state, active, running, &tasks);
+    survey.tasks = &tasks;
     (void)protobuf_print(&survey.base, w->out);
     arena_done(&arena);
 }
