@@ -19,7 +19,8 @@ AREAS = (*BUSY_AREAS, *CLUSTER_AREAS, "secrets", *standalone.AREAS)
 EMULATED_AREAS = ("hosts", "kernels", "qemu")       # ./dev test release adds these to ./dev test all.
 CTEST_AREAS = ("unit", "sim", "asan", "tsan", "integration", "asan-clusters")     # Their runners read ctest's labels.
 
-STATEMENT = re.compile(r"^(?:add_test|set_tests_properties)\((?:\[=\[(.+?)\]=\]|(\S+)) (.*)\)$", re.M)
+# A name is in brackets, in quotes or bare, depending on the version of CMake.
+STATEMENT = re.compile(r'^(?:add_test|set_tests_properties)\((?:\[=\[(.+?)\]=\]|"?([^\s"]+)"?) (.*)\)$', re.M)
 QUOTED = re.compile(r'"((?:\\.|[^"\\])*)"')
 
 
