@@ -27,11 +27,12 @@ static struct {
     char names[ROUTES_MAX][40];
     Conclave__SiteWork__Plan plan;
     uint64_t now;
+    bool lacks_key;
 } f;
 
 static bool has_key(const void *ctx, const uint8_t key_id[16]) {
     (void)ctx, (void)key_id;
-    return true;
+    return !f.lacks_key;
 }
 
 static void refresh(void) {
@@ -226,6 +227,18 @@ static void a_supplied_certificate_never_serves_a_name_of_another_role(void **st
     assert_true(order_wish_of(other, f.world.state, f.now).wanted && order_wish_of(own, f.world.state, f.now).wanted);
 }
 
+static void a_supplied_certificate_outlasts_a_missing_key(void **state) {
+    const uint64_t number = certificate_add("a.test", "red", CERTIFICATE_SUPPLIED, "a.test", DAY)->number;
+    f.lacks_key = true;
+    struct site_entry *site = site_add("a.test", "red", SITE_DNS(CLUSTER));
+    (void)state;
+    assert_false(order_try(site, DAY));
+    assert_string_equal(code_of(site), "SITE_NO_CERTIFICATE");
+    f.lacks_key = false;
+    refresh();
+    assert_int_equal(site->certificate, number);
+}
+
 static void a_wildcard_serves_one_level_until_it_expires(void **state) {
     const uint64_t number = certificate_add("*.x.test", "", CERTIFICATE_SUPPLIED, "*.x.test", DAY)->number;
     struct site_entry *site = site_add("a.x.test", "red", SITE_DNS(CLUSTER));
@@ -267,6 +280,7 @@ int main(void) {
         TEST(a_team_cannot_use_up_the_orders_of_another),
         TEST(teams_share_the_certificates_of_a_domain),
         TEST(a_supplied_certificate_never_serves_a_name_of_another_role),
+        TEST(a_supplied_certificate_outlasts_a_missing_key),
         TEST(a_wildcard_serves_one_level_until_it_expires),
         cmocka_unit_test(checks_avoid_local_addresses),
     };

@@ -56,7 +56,8 @@ static void certificates_warn(const struct state *state, const struct keys *keys
         fprintf(stderr,
                 "conclave: warning: %u certificates of sites cannot be decrypted because their key is missing: append "
                 "the saved key to " DISK_KEY_FILE
-                " in one master's data directory; otherwise, the cluster orders new ones\n",
+                " in one master's data directory. Otherwise, the cluster orders new ones, and you must supply your own "
+                "certificates again\n",
                 lost);
 }
 

@@ -204,7 +204,10 @@ static void site_choose(const struct choice *choice, struct site_entry *site) {
     const struct certificate *wildcard = wildcard_certificate(choice, site->name);
     const struct certificate *own = own_certificate(choice, site->name);
     bool wildcard_is_valid = wildcard && wildcard->expires_wall_ms > choice->now_wall_ms;
-    site->is_covered = site->certificate || wildcard_is_valid || awaits_wildcard(choice, site->name);
+    const struct certificate *named = state_certificate(choice->state, site->name);
+    /* An order would overwrite the user's certificate, which becomes usable again when the key is restored. */
+    site->is_locked = named && named->source == CERTIFICATE_SUPPLIED && !is_usable(choice, named);
+    site->is_covered = site->certificate || site->is_locked || wildcard_is_valid || awaits_wildcard(choice, site->name);
     if (!site->certificate && (wildcard || own))
         site->certificate = (wildcard_is_valid || !own ? wildcard : own)->number;
     if (site->certificate && site->needs_certificate) (void)bits_add(&choice->table->served, site->certificate);

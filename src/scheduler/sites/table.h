@@ -48,6 +48,7 @@ struct site_entry {
     uint64_t certificate; /* the number of the record that it is served with, or 0 */
     bool is_covered;      /* by a supplied or wildcard certificate, so it needs no order of its own */
     bool is_withheld;     /* its supplied certificate has a name that its role may not serve */
+    bool is_locked;       /* the encryption key of its supplied certificate is missing */
 
     uint64_t since_wall_ms;
     struct site_findings findings;

@@ -86,6 +86,11 @@ static void certificate_advise(const struct judgement *j) {
     struct site_verdict *v = j->verdict;
     if (!j->is_managed)
         own_proxy_advise(j);
+    else if (!record && j->site->is_locked)
+        SAY(v->next,
+            "the encryption key of its supplied certificate is missing: append the saved key to secrets.key in a "
+            "master's data directory, or run conclave site set-cert or rm-cert for '%.253s'",
+            name);
     else if (record && record->source == CERTIFICATE_SUPPLIED && j->site->is_covered)
         SAY(v->next, "supply a new one with conclave site set-cert '%.253s' --cert FILE --key FILE", record->name);
     else if (record && record->source == CERTIFICATE_WILDCARD && j->site->is_covered)
@@ -113,7 +118,8 @@ static bool missing_judge(const struct judgement *j) {
     const bool is_new = now_wall_ms >= site->since_wall_ms && now_wall_ms < site->since_wall_ms + ISSUANCE_MS;
     char cause[200];
     if (j->certificate.state != CERTIFICATE_MISSING) return false;
-    if (is_new && !j->certificate.error && !points_away(&site->findings) && !site->needs_update) {
+    const bool is_blocked = j->certificate.error || points_away(&site->findings) || site->needs_update;
+    if (is_new && !is_blocked && !(j->is_managed && site->is_locked)) {
         SAY(j->verdict->note, "its certificate is being ordered");
         return false;
     }
