@@ -1,5 +1,5 @@
 # Conclave: one binary, built from small libraries whose arrows point down only (docs/internals/ARCHITECTURE.md, "Directories").
-# The lower bound is the CMake of Debian 12, on which the packages are built (CONTRIBUTING.md, "Toolchain").
+# The lower bound is the CMake of Debian 12, on which the packages are built.
 cmake_minimum_required(VERSION 3.25...4.4)
 project(conclave VERSION 0.6.0 LANGUAGES C DESCRIPTION "A highly available cluster scheduler on a replicated log")
 

@@ -16,7 +16,7 @@ def bed():
 
 
 def machines(bed: Testbed, name: str, current: bool = True) -> list[str]:
-    return [one["machine"] for one in bed.get("volumes")["volumes"] if one["name"] == name and one["current"] == current]
+    return [one["machine"] for one in bed.get("volumes")["volumes"] if (one["name"], one["current"]) == (name, current)]
 
 
 def other(bed: Testbed, machine: str) -> str:

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Finds the running proxy, confirms its start, and reads files in it, where they have the paths that its settings use. */
+ * Finds the running proxy, confirms its start, and reads files in it by the paths that its settings use. */
 #include <errno.h>
 #include <string.h>
 #include <sys/mman.h>

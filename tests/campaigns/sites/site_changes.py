@@ -35,7 +35,7 @@ def upload() -> str:
 def step(
     bed: Rig, title: str, hosts: Sequence[str] = (*HOSTS, FLOATING), moves_address: bool = False
 ) -> Iterator[list[Record]]:
-    """A move of the floating address resets each connection that is open to it (FLOATING-ADDRESS.md)."""
+    """A move of the floating address resets each connection that is open to it (docs/reference/FLOATING-ADDRESS.md)."""
     with bed.traffic(title, "200ms", itertools.product(KINDS, hosts, [NAME])) as records:
         yield records
         time.sleep(2)

@@ -1,0 +1,3 @@
+module conclave.example/tests/campaigns/sites
+
+go 1.27
