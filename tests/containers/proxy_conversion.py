@@ -57,6 +57,7 @@ def convert(bed: Sites, arguments: argparse.Namespace) -> None:
         if arguments.interrupt:
             for updates in 1, 2:
                 interrupt(bed, command, copy["version"] + updates)
+                assert "only partly converted" in bed.text("proxy", "status", status=None)
         print(bed.text(*command))
     assert bed.view(PROXY)["services"][0]["version"] == copy["version"] + 3
     print(f"the single proxy was on {bed.machine(copy['host']).host}; longest gaps in seconds: {outages.longest_s}")

@@ -161,6 +161,12 @@ bool conversion_is_complete(const Spec *spec) {
     return spec_proxy_delivery(spec) == PROXY_GETS_CERTIFICATES && spec->global && !spec->n_public_ports;
 }
 
+void conversion_warn_if_unfinished(const Spec *spec) {
+    if (spec_proxy_delivery(spec) != PROXY_GETS_CERTIFICATES || conversion_is_complete(spec)) return;
+    service_warn("the proxy is only partly converted, so its hosts do not serve their own ports yet; to finish, run "
+                 "conclave proxy up --every-host");
+}
+
 void conversion_continue(struct arena *arena, const Spec *example, Spec *spec) {
     if (spec->global) {
         spec->n_public_ports = 0;

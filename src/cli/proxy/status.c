@@ -245,6 +245,7 @@ int proxy_status_main(int argc, char **argv) {
             report_print(&c, &r);
         else
             report_print_json(&r);
+        conversion_warn_if_unfinished(service_wanted(r.proxy).spec);
         rc = is_healthy(&r) ? 0 : EXIT_DEGRADED;
     }
     survey_done(&r.survey);

@@ -58,6 +58,7 @@ static int stacks_deploy(struct proxy_up *u, const char *directory) {
     u->address.owner.adopts = u->adopts;
     int rc = proxy_begin(u, directory);
     if (rc) return example_end(&u->proxy, rc);
+    if (u->proxy.stored && !u->traefik.every_host) conversion_warn_if_unfinished(u->proxy.stored);
     u->floating.every_host = traefik_is_every_host(&u->proxy, &u->traefik);
     int address_rc = example_begin(&u->address, &u->o, "floating-ip", ADDRESS_SERVICE);
     if (address_rc == 0) address_rc = address_prepare(&u->address, &u->floating, &has_address);
