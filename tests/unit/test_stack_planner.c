@@ -112,6 +112,23 @@ static void a_spare_slot_does_not_take_the_machine_of_an_update(void **unused) {
     assert_int_equal(launches("g"), 5);
 }
 
+static void an_update_continues_when_the_machine_of_its_first_copy_is_lost(void **unused) {
+    (void)unused;
+    put("g", 1, GLOBAL("'command':'v1'"), 2000);
+    const struct slot *first = service_slot_after(service("g"), NULL);
+    const uint32_t lost = state_task(rig.w.state, first->task)->agent;
+    char expected[] = "111";
+    expected[lost - 1] = '0';
+    put("g", 3, GLOBAL("'command':'v2'"), 0);
+    while (!first->replace_ms)
+        rig_run(&rig, 10);
+    change(make_unreachable(lost, state_agent(rig.w.state, lost)->registered));
+    rig_run(&rig, 60000);
+    assert_int_equal(service("g")->phase, SERVICE_STEADY);
+    assert_string_equal(state_version(rig.w.state, service("g")->version)->parsed->command, "v2");
+    assert_string_equal(spread("g"), expected);
+}
+
 static void a_global_service_leaves_the_machines_that_a_new_constraint_excludes(void **unused) {
     (void)unused;
     char id[MAKE_AGENT_ID], json[300];
@@ -449,6 +466,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_global_service_follows_the_machines_and_disturbs_no_other_copy),
         TEST(a_spare_slot_does_not_take_the_machine_of_an_update),
+        TEST(an_update_continues_when_the_machine_of_its_first_copy_is_lost),
         TEST(a_global_service_leaves_the_machines_that_a_new_constraint_excludes),
         TEST(the_copy_of_an_unreachable_machine_waits_for_it),
         TEST(copies_that_end_do_not_make_a_global_service_grow),

@@ -59,7 +59,8 @@ enum step global_step(const struct planner *p, const struct service_note *note, 
     const struct state *state = p->view.state;
     const struct service *service = state_service(state, slot->service);
     const struct task *copy = state_task(state, slot->task);
-    if (!service_is_global(state, service) || !slot_wanted(service, slot) || slot->replace_ms) return due;
+    if (!service_is_global(state, service) || !slot_wanted(service, slot)) return due;
+    if (slot->replace_ms) return slot_may_release(state, slot) ? STEP_release : due;
     if (slot_may_vacate(state, slot) && !is_eligible(state, service, state_agent(state, copy->agent))) {
         const struct agent *agent = state_agent(state, copy->agent);
         if (!agent->keep_copies || placement_unmet(state_version(state, service->version), agent)) return STEP_vacate;

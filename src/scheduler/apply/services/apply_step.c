@@ -132,6 +132,9 @@ static void slot_step_take(struct apply *a, const struct service *service, struc
     case STEP_finish:
         slot_finish(a, slot);
         break;
+    case STEP_release:
+        slot->replace_ms = 0;
+        break;
     case STEP_undo:
     case STEP_discard:
         copy_leave(a, slot->task, slot->version, true, &slot->stop_ms);
@@ -212,6 +215,7 @@ static bool slot_step_apply(struct apply *a, const struct service *service, cons
     if (due == STEP_launch)
         due = phase_old_serves(slot_phase(found)) && slot_may_stop_first(a->state, found) ? STEP_make_room : STEP_none;
     if (!strcmp(asked->what, step_name(STEP_vacate)) && slot_may_vacate(a->state, found)) due = STEP_vacate;
+    if (!strcmp(asked->what, step_name(STEP_release)) && slot_may_release(a->state, found)) due = STEP_release;
     if (due == STEP_none && slot_may_switch(a->state, found))
         due = strcmp(asked->what, step_name(STEP_switch_worker)) ? STEP_switch : STEP_switch_worker;
     if (due == STEP_none || strcmp(step_name(due), asked->what) != 0) return false;

@@ -380,6 +380,15 @@ bool slot_may_vacate(const struct state *state, const struct slot *slot) {
            state_agent(state, state_task(state, slot->task)->agent)->status == AGENT_ACTIVE;
 }
 
+bool slot_may_release(const struct state *state, const struct slot *slot) {
+    const struct service *service = state_service(state, slot->service);
+    if (state_config(state)->level < SLOT_RELEASE_LEVEL || slot_phase(slot) != SLOT_GAP || !service->counts.ready)
+        return false;
+    const struct task *last = slot_end(state, slot, 0);
+    const struct agent *agent = last ? state_agent(state, last->agent) : NULL;
+    return state_version(state, service->version)->parsed->global && last && (!agent || agent->status != AGENT_ACTIVE);
+}
+
 /* Any key of `update_config` keeps the pace that it had in earlier releases. */
 bool slot_may_switch(const struct state *state, const struct slot *slot) {
     const struct service *service = state_service(state, slot->service);

@@ -21,6 +21,7 @@
 #include "scheduler/state/services/services.h"
 
 #define EARLY_SWITCH_LEVEL 6
+#define SLOT_RELEASE_LEVEL 6
 #define SERVICE_STEP_SLOTS 200      /* the most slots that one command changes, makes or drops */
 #define ONE_OFF_KEPT_MS    10000    /* a one-off job is removed this long after its end, unless its client does that */
 #define ONE_OFF_WAIT_MS    300000   /* and after this long if it has found no machine */
@@ -58,7 +59,9 @@
     X(pull_failed) /* the image of its next copy cannot be pulled, so the update fails */                              \
     /* of a slot, never due: the leader has evidence that the new copy can take over (slot_may_switch) */              \
     X(switch)        /* the old copy leaves discovery before the end of `monitor` */                                   \
-    X(switch_worker) /* the same, without a `drain` time, because the old copy has no clients */
+    X(switch_worker) /* the same, without a `drain` time, because the old copy has no clients */                       \
+    /* of a slot, never due */                                                                                         \
+    X(release) /* its replacement ends without a copy, because its global service has lost that machine */
 
 enum step {
 #define STEP_ENUM(name) STEP_##name,
@@ -72,6 +75,8 @@ enum step service_step(const struct state *state, const struct service *service,
 
 /* Whether apply takes STEP_vacate although it is not due. Only the planner judges the machines of a global service. */
 bool slot_may_vacate(const struct state *state, const struct slot *slot);
+/* Whether apply takes STEP_release. No other machine could take the copy, so the slot would hold up the update. */
+bool slot_may_release(const struct state *state, const struct slot *slot);
 /* Whether apply takes STEP_switch and STEP_switch_worker. Only the planner judges whether the new copy can serve. */
 bool slot_may_switch(const struct state *state, const struct slot *slot);
 
