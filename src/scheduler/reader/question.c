@@ -289,6 +289,14 @@ static bool estimate_is_short(const struct question *q, const struct state *stat
     return written <= SHORT_ROWS && passed <= SHORT_PASSED;
 }
 
+static bool tasks_are_short(const struct question *q, const struct state *state, uint64_t agents,
+                            const struct state_counts *counts) {
+    const uint64_t tasks = counts->tasks_live + counts->tasks_completed;
+    const bool is_one = q->by_task && !q->find;
+    const uint64_t passed = (is_one ? counts->tasks_completed : tasks) * (*q->search || q->by_agent ? COMPARED : 1);
+    return estimate_is_short(q, state, agents, is_one ? 1 : tasks, passed);
+}
+
 bool question_is_short(const struct question *q, const struct state *state) {
     struct state_counts counts;
     state_counts(state, &counts);
@@ -364,10 +372,7 @@ bool question_is_short(const struct question *q, const struct state *state) {
     case QUESTION_EXECUTORS:
     case QUESTION_TASKS:
     case QUESTION_TASK_ROWS:
-        written = q->by_task && !q->find ? 1 : tasks;
-        passed = q->by_task && !q->find ? counts.tasks_completed : tasks;
-        if (*q->search || q->by_agent) passed *= COMPARED;
-        break;
+        return tasks_are_short(q, state, agents, &counts);
     }
     return estimate_is_short(q, state, agents, written, passed);
 }
