@@ -2,8 +2,10 @@
 """Which hosts run the proxy on every host, and which image it gets. A BusyBox web server stands in for Traefik."""
 
 import pytest
+import releases
 from images import entry
 from marks import needs_root
+from run_cli import TOP
 from testbed import Namespaces, Testbed, isolate, until
 from testbed.busybox import busybox_image
 
@@ -75,9 +77,21 @@ def test_the_proxy_follows_the_masters_and_not_an_agents_own_claim(bed):
     assert "running on a1" in bed.text("proxy", "status", status=None)
 
 
+def test_a_client_that_does_not_know_the_proxys_key_cannot_drop_it(bed):
+    before = bed.view(PROXY)["services"][0]["version"]
+    release = releases.program("791b927b")
+    assert f"{PROXY}: unchanged" in bed.text("proxy", "up", program=release)
+    assert "x-proxy" in bed.text("inspect", PROXY)
+    assert bed.view(PROXY)["services"][0]["version"] == before
+    bed.cli("update", PROXY, "--env", "A=1", "--detach", program=release)
+    assert "x-proxy" in bed.text("inspect", PROXY)
+
+
 def test_an_update_never_downgrades(bed):
     """The cluster has no agent, so nothing is pulled."""
     with Testbed(bed.where.parent / "empty", agents=0, tls=True) as empty:
+        example = TOP / "examples/proxy/every-host.yaml"
+        assert "lacks x-proxy" in empty.text("up", "-d", example, program=releases.program("791b927b"), status=1)
         for before, after in (
             ("traefik:v3.7", "traefik:v3.8"),
             ("docker.io/library/traefik:3.7.9", "traefik:v3.8"),

@@ -24,7 +24,9 @@
 #include "scheduler/api/services/port_claims.h"
 #include "scheduler/api/services/put_links.h"
 #include "scheduler/api/services/relaunch.h"
+#include "scheduler/api/services/certificate_names.h"
 #include "scheduler/api/services/proxy_inputs.h"
+#include "scheduler/api/services/proxy_key.h"
 #include "scheduler/api/services/route_claims.h"
 #include "scheduler/api/services/stack_overlaps.h"
 #include "scheduler/api/services/storage_rights.h"
@@ -141,7 +143,8 @@ static int rights_check(const struct call *call, const char *name, const struct 
     const char *role = !put ? NULL : put->role ? put->role : known ? service_role(state, known) : "*";
     const Conclave__Services__Spec *stored = known ? state_version(state, known->version)->parsed : NULL;
     if (caller_may(call->caller, RIGHT_ADMIN)) {
-        int rc = storage_change_check(call->caller, state, command->message, err);
+        int rc = put ? proxy_key_restore(stored, put->spec, err) : 0;
+        if (rc == 0) rc = storage_change_check(call->caller, state, command->message, err);
         if (rc == 0 && put) rc = confinement_of_spec(call->caller, role, stored, put->spec, err);
         return rc || !put ? rc : proxy_inputs_check(call, put, err);
     }
@@ -149,6 +152,7 @@ static int rights_check(const struct call *call, const char *name, const struct 
     int rc = known ? run_rights_service(call->caller, state, known, command->type == COMMAND_service_rollback, err) : 0;
     if (rc == 0) rc = label_rights_check(call->caller, state, command->message, err);
     if (rc == 0) rc = storage_change_check(call->caller, state, command->message, err);
+    if (rc == 0 && put) rc = certificate_names_check(call, role, put->spec, err);
     if (rc || !put) return rc;
     put->role = (char *)role;
     if (known && confinement_awaits(call->caller, state, known)) {
