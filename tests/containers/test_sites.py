@@ -17,7 +17,7 @@ from site_rig import PROXY, ask, connect, site_stack, sites, visit
 from testbed.namespaces import OUTSIDE
 
 pytestmark = needs_root
-NAMES = "shop", "tls", "resolver", "https", "plain", "braces", "private", "late"
+NAMES = "shop", "tls", "resolver", "https", "plain", "braces", "private", "late", "rejected", "posted"
 LABELS = {
     "shop.rule": "Host(`shop.test`)",
     "shop.entrypoints": "websecure",
@@ -31,6 +31,7 @@ LABELS = {
     "plain.entrypoints": "web",
     "private.rule": "Host(`private.test`)",
     "private.entrypoints": "internal",
+    "posted.rule": "Host(`posted.test`) && Method(`POST`)",
     "late.rule": "Host(`late.test`)",
     "braces.rule": "Host(`braces.test`) && !Path(`/{{x`)",
     "braces.middlewares": "stamp",
@@ -76,6 +77,16 @@ def test_a_label_stays_text(bed):
 def test_an_unknown_entry_point_is_a_problem_and_stays_private(bed):
     assert "'internal'" in bed.problem("private.test", "SITE_NO_ROUTE")["text"]
     assert visit(bed.hosts_of_proxy()[0], "private.test")[0] == 404
+
+
+def test_a_router_that_traefik_rejects_is_a_problem(bed):
+    bed.up("broken", site_stack({"a.rule": "Host(`rejected.test`)", "a.middlewares": "missing@file"}), "--detach")
+    assert "no valid router" in bed.problem("rejected.test", "SITE_NO_ROUTE")["text"]
+    assert bed.site("rejected.test")["status"] == visit(bed.hosts_of_proxy()[0], "rejected.test")[0] == 404
+    bed.until("a check that the rule does not match", lambda: bed.site("posted.test").get("status") == 404)
+    assert "problem" not in bed.site("posted.test")
+    bed.cli("down", "broken-web")
+    bed.until("the end of the alarm", lambda: "rejected.test" not in bed.text("status", status=None))
 
 
 def test_a_name_gets_its_certificate_when_its_record_changes(bed):
@@ -128,6 +139,23 @@ def test_a_tenant_cannot_read_the_volume_of_the_single_proxy(bed):
     assert "private keys" in bed.cli(*task, user="reader", status=None).stderr
     export = f"volumes/archive?role=*&name=proxy_certificates&agent={bed.get('agents')['agents'][0]['id']}"
     assert b"private keys" in bed.api("GET", export, user="reader", status=403).body
+
+
+def test_a_colleague_cannot_take_the_unused_name_of_a_served_certificate(bed):
+    def deploy(role: str, name: str, status: int) -> str:
+        stack = site_stack({"a.rule": f"Host(`{name}`)"})
+        return bed.up(role, stack, "--role", role, "--detach", user=role, status=status).stderr
+
+    for role in "ann", "bob":
+        bed.user(role, f"run {role} as root")
+    pair = bed.where / "ann.pem"
+    names = "-subj", "/CN=ann.test", "-addext", "subjectAltName=DNS:ann.test,DNS:spare.test"
+    tool("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *names, "-keyout", f"{pair}.key", "-out", pair)
+    deploy("ann", "ann.test", 0)
+    bed.site("ann.test")
+    bed.cli("site", "set-cert", "ann.test", "--cert", pair, "--key", f"{pair}.key", user="ann")
+    assert "in a certificate that another role uses" in deploy("bob", "SPARE.test", 1)
+    deploy("ann", "spare.test", 0)
 
 
 def test_a_wildcard_reports_the_error_of_its_hook(bed):

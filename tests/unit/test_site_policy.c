@@ -239,6 +239,18 @@ static void a_supplied_certificate_outlasts_a_missing_key(void **state) {
     assert_int_equal(site->certificate, number);
 }
 
+static void an_expiring_certificate_does_not_hide_an_outage(void **state) {
+    struct site_entry *site = site_add("a.test", "red", SITE_DNS(CLUSTER));
+    struct site_verdict verdict;
+    (void)state;
+    assert_true(order_try(site, DAY));
+    const struct site_circumstances c = {f.world.state, PROXY_GETS_CERTIFICATES, "proxy", false, NULL, f.now + DAY - 1};
+    site_judge(site, &c, &verdict);
+    assert_string_equal(verdict.code, "SITE_CERTIFICATE_EXPIRING");
+    assert_true(verdict.outage);
+    assert_string_equal(verdict.note, "it is also down, because proxy has no healthy copy");
+}
+
 static void a_wildcard_serves_one_level_until_it_expires(void **state) {
     const uint64_t number = certificate_add("*.x.test", "", CERTIFICATE_SUPPLIED, "*.x.test", DAY)->number;
     struct site_entry *site = site_add("a.x.test", "red", SITE_DNS(CLUSTER));
@@ -246,9 +258,11 @@ static void a_wildcard_serves_one_level_until_it_expires(void **state) {
     assert_int_equal(site->certificate, number);
     assert_false(order_try(site, DAY));
     assert_true(order_try(site_add("b.a.x.test", "red", SITE_DNS(CLUSTER)), DAY));
-    f.now += DAY;
+    f.now += DAY - DAY / 24;
     refresh();
+    assert_int_equal(site->certificate, number);
     assert_true(order_try(site, DAY));
+    assert_false(order_try(site, DAY));
     assert_string_equal(code_of(site), "");
 }
 
@@ -281,6 +295,7 @@ int main(void) {
         TEST(teams_share_the_certificates_of_a_domain),
         TEST(a_supplied_certificate_never_serves_a_name_of_another_role),
         TEST(a_supplied_certificate_outlasts_a_missing_key),
+        TEST(an_expiring_certificate_does_not_hide_an_outage),
         TEST(a_wildcard_serves_one_level_until_it_expires),
         cmocka_unit_test(checks_avoid_local_addresses),
     };

@@ -4,6 +4,7 @@
 #include <limits.h>
 
 #include "agent/common/tree.h"
+#include "base/check.h"
 #include "cli/proxy/proxy.h"
 
 #define CONVERSION_UPDATES_MAX 5
@@ -32,10 +33,15 @@ static int proxy_begin(struct proxy_up *u, const char *directory) {
     return example_begin(&u->proxy, &u->o, "proxy", PROXY_SERVICE);
 }
 
+static bool is_converted(const struct example *e) {
+    CHECK(e->project.file.services);
+    return conversion_is_complete(e->project.file.services[0].spec);
+}
+
 /* A conversion takes several updates (conversion.c). With --detach, only the last one is not awaited. */
 static int proxy_deploy(struct proxy_up *u) {
     struct example *e = &u->proxy;
-    for (int updates = 0; u->traefik.every_host && !conversion_is_complete(e->project.file.services[0].spec);) {
+    for (int updates = 0; u->traefik.every_host && !is_converted(e);) {
         if (++updates > CONVERSION_UPDATES_MAX)
             return err_set(&e->client.err, ERR_EXISTS,
                            "the conversion makes no progress; see conclave why " PROXY_SERVICE);

@@ -167,7 +167,8 @@ int site_set_cert_main(int argc, char **argv) {
 /* ---- rm-cert and renew ---- */
 
 CLI_COMMAND("site", "rm-cert", site_rm_cert_main, "NAME", .help = "remove a supplied or wildcard certificate",
-            .about = "The cluster then orders a certificate for each site that was served with it.");
+            .about = "The cluster then orders a certificate for each site that was served with it. Until that has been "
+                     "issued, the site's visitors get a TLS error.");
 int site_rm_cert_main(int argc, char **argv) {
     static struct change s;
     const struct flag table[] = {OPTION_FLAGS(s.client.o), {0}};

@@ -14,6 +14,7 @@
 #include "scheduler/state/networks.h"
 #include "services/spec/spec_networks.h"
 #include "wire/overlay/netview.h"
+#include "wire/overlay/proxy_file.h"
 
 #define BATCH_GAP_MS    1000
 #define HEALTHY_MS      30000 /* between two checks of a site that works */
@@ -186,7 +187,8 @@ static void certificate_take(const struct site_context *c, struct site_entry *si
 
 static void response_take(struct site_entry *site, const Finding *finding) {
     struct site_findings *f = &site->findings;
-    const bool failed = finding->error || (finding->status >= 502 && finding->status <= 504);
+    const bool is_unrouted = finding->status == SITE_UNROUTED_STATUS && site->checked && site->checked->matches_check;
+    const bool failed = finding->error || is_unrouted || (finding->status >= 502 && finding->status <= 504);
     f->status = finding->status;
     (void)snprintf(f->error, sizeof f->error, "%s", finding->error ? finding->error : "");
     f->failed_requests = failed && site->checked && site->checked->serving ? f->failed_requests + 1 : 0;

@@ -17,6 +17,7 @@
 #include "base/ipv4.h"
 #include "scheduler/sites/table.h"
 #include "scheduler/sites/x509.h"
+#include "wire/overlay/proxy_file.h"
 
 #define CONNECT_MS     2000L
 #define SITE_MS        8000L
@@ -79,7 +80,7 @@ static struct response request_send(struct probe *p, const char *url, const char
     curl_easy_setopt(easy, CURLOPT_CONNECT_TO, connect_to);
     curl_easy_setopt(easy, CURLOPT_CONNECT_ONLY, (long)only_connects);
     curl_easy_setopt(easy, CURLOPT_PROXY, "");
-    curl_easy_setopt(easy, CURLOPT_USERAGENT, "conclave-site-check");
+    curl_easy_setopt(easy, CURLOPT_USERAGENT, SITE_CHECK_USER_AGENT);
     curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(easy, CURLOPT_CERTINFO, 1L);
     curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 0L);

@@ -9,6 +9,8 @@
 #include "base/hash.h"
 #include "wire/overlay/netview.h"
 
+#define WILDCARD_LAST_PART 20 /* one twentieth of its lifetime */
+
 /* ---- entries ---- */
 
 static uint64_t hash_of(const char *name) {
@@ -200,10 +202,15 @@ static bool awaits_wildcard(const struct choice *choice, const char *name) {
     return c && c->source == CERTIFICATE_WILDCARD && !c->chain.len && !c->failures;
 }
 
+/* The sites below a wildcard need time to order their own certificates before it expires. */
+static bool is_about_to_expire(const struct certificate *c, uint64_t now_wall_ms) {
+    return now_wall_ms + (c->expires_wall_ms - c->begins_wall_ms) / WILDCARD_LAST_PART >= c->expires_wall_ms;
+}
+
 static void site_choose(const struct choice *choice, struct site_entry *site) {
     const struct certificate *wildcard = wildcard_certificate(choice, site->name);
     const struct certificate *own = own_certificate(choice, site->name);
-    bool wildcard_is_valid = wildcard && wildcard->expires_wall_ms > choice->now_wall_ms;
+    const bool wildcard_is_valid = wildcard && !is_about_to_expire(wildcard, choice->now_wall_ms);
     const struct certificate *named = state_certificate(choice->state, site->name);
     /* An order would overwrite the user's certificate, which becomes usable again when the key is restored. */
     site->is_locked = named && named->source == CERTIFICATE_SUPPLIED && !is_usable(choice, named);

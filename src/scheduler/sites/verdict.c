@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/sites/verdict.h"
+#include "wire/overlay/proxy_file.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -192,6 +193,14 @@ static bool response_judge(const struct judgement *j) {
     const PlannedRoute *route = j->site->checked;
     if (!route || !route->serving || !j->circumstances->proxy_serves || f->failed_requests < SITE_FAILED_CHECKS)
         return false;
+    if (f->status == SITE_UNROUTED_STATUS) {
+        problem_set(j, "SITE_NO_ROUTE", true);
+        SAY(j->verdict->text, "%.90s returns 404, because the proxy on %.40s has no valid router for it", route->url,
+            checked_machine(j));
+        SAY(j->verdict->next, "find Traefik's error with conclave logs %s, and correct the labels of %s",
+            j->circumstances->proxy, route->service);
+        return true;
+    }
     problem_set(j, "SITE_NOT_RESPONDING", true);
     if (f->status)
         SAY(j->verdict->text, "%.120s returns %u through the proxy on %.60s", route->url, f->status,
@@ -203,12 +212,17 @@ static bool response_judge(const struct judgement *j) {
     return true;
 }
 
+/* Returns the site's service or the proxy if it has no healthy copy, or else NULL. */
+static const char *down_service(const struct judgement *j) {
+    const PlannedRoute *route = j->site->checked;
+    if (!route || (route->serving && j->circumstances->proxy_serves)) return NULL;
+    return route->serving ? j->circumstances->proxy : route->service;
+}
+
 /* The service that is down has an alert of its own, unless it was stopped on purpose. */
 static bool service_judge(const struct judgement *j) {
-    const PlannedRoute *route = j->site->checked;
-    const struct site_circumstances *c = j->circumstances;
-    if (!route || (route->serving && c->proxy_serves)) return false;
-    const char *service = route->serving ? c->proxy : route->service;
+    const char *service = down_service(j);
+    if (!service) return false;
     problem_set(j, "SITE_NOT_RESPONDING", true);
     j->verdict->alerts = false;
     SAY(j->verdict->text, NAME " is down, because %s has no healthy copy", j->site->name, service);
@@ -263,6 +277,10 @@ void site_judge(const struct site_entry *site, const struct site_circumstances *
         (void)(expiry_judge(&j, CERTIFICATE_EXPIRED) || missing_judge(&j) || delivery_judge(&j) || response_judge(&j) ||
                expiry_judge(&j, CERTIFICATE_EXPIRING) || route_judge(&j) || dns_judge(&j) || silence_judge(&j) ||
                service_judge(&j));
+    if (ret->alerts && down_service(&j)) {
+        ret->outage = site->findings.dns == SITE_DNS(CLUSTER);
+        SAY(ret->note, "it is also down, because %.63s has no healthy copy", down_service(&j));
+    }
     if (site->is_withheld)
         SAY(ret->note, "its supplied certificate is not served, because it also has a name of another role");
 }

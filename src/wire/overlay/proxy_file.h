@@ -11,6 +11,10 @@
 #include "base/buf.h"
 #include "base/hash.h"
 
+/* The proxy responds to a request of this user agent with this status if none of the sites' routers matches it. */
+#define SITE_CHECK_USER_AGENT "conclave-site-check"
+#define SITE_UNROUTED_STATUS  418
+
 #define PROXY_FILE_MOUNT      "/run/conclave-proxy" /* in the container */
 #define PROXY_FILE_MARK       '\001'
 #define PROXY_FILE_BYTES_MAX  (256u << 20)

@@ -8,6 +8,7 @@
 #include "scheduler/api/sites/site_calls.h"
 #include "scheduler/sites/order_policy.h"
 #include "scheduler/state/sight.h"
+#include "wire/overlay/proxy_file.h"
 
 #define ROWS_MAX        2000
 #define NAMES_SHOWN     100
@@ -93,8 +94,8 @@ static void findings_fill(const struct listing *l, const struct site_findings *f
                                       [SITE_DNS(CLUSTER)] = "cluster",
                                       [SITE_DNS(ELSEWHERE)] = "elsewhere",
                                       [SITE_DNS(UNRESOLVED)] = "unresolved"};
-    row->has_status = f->status != 0;
-    row->status = f->status;
+    row->has_status = f->status != 0 && l->circumstances.proxy_serves; /* No check runs while the proxy is down. */
+    row->status = f->status == SITE_UNROUTED_STATUS ? 404 : f->status; /* which visitors get */
     row->error = text_keep(l, f->error);
     row->has_checked_wall_ms = f->checked_wall_ms != 0;
     row->checked_wall_ms = f->checked_wall_ms;

@@ -12,6 +12,7 @@
 #include "wire/overlay/proxy_file.h"
 #include "wire/protobuf.h"
 
+#define LETTERS         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define TEAM_ROUTES_MAX 5000
 #define ROUTES_MAX      20000
 
@@ -54,6 +55,10 @@ static void route_append(struct buf *out, Route *route) {
     (void)protobuf_print(&plan.base, out);
 }
 
+static bool is_word(const char *text, size_t len, const char *word) {
+    return len == strlen(word) && !strncasecmp(text, word, len);
+}
+
 /* Returns the path of the first URL with that host name, or NULL. */
 static const char *path_find(const struct proxy_urls *urls, const char *name) {
     for (size_t i = 0; i < urls->count; i++) {
@@ -61,6 +66,19 @@ static const char *path_find(const struct proxy_urls *urls, const char *name) {
         if (!strncasecmp(host, name, strlen(name)) && host[strlen(name)] == '/') return host + strlen(name);
     }
     return NULL;
+}
+
+/* Whether the rule depends only on the host name and on literal paths. */
+static bool rule_is_plain(const char *rule) {
+    for (const char *at = rule; at && *at;) {
+        const size_t len = strspn(at, LETTERS);
+        const char *end = *at == '`' || *at == '"' ? strchr(at + 1, *at) : NULL;
+        if (*at == '!' || (end && memchr(at, '{', (size_t)(end - at)))) return false;
+        if (len && !is_word(at, len, "Host") && !is_word(at, len, "Path") && !is_word(at, len, "PathPrefix"))
+            return false;
+        at = end ? end + 1 : at + (len ? len : 1);
+    }
+    return true;
 }
 
 static void defect_write(const struct proxy_profile *profile, const struct proxy_object *router,
@@ -98,6 +116,7 @@ static void on_router(void *ctx, const struct service *service, const struct pro
     defect_write(&p->aliases.profile, router, reading, &route, defect, sizeof defect);
     route.needs_certificate = reading->has_tls && !route.defect;
     route.checked = !route.defect && (reading->has_tls ? reading->on_https : is_http && reading->on_http);
+    const bool is_plain = is_http && rule_is_plain(rule);
     for (size_t len; (len = rule_host_next(&walk));) {
         walk.name[len] = '\0';
         for (char *at = walk.name; *at; at++)
@@ -112,6 +131,7 @@ static void on_router(void *ctx, const struct service *service, const struct pro
                        path      ? path
                        : is_http ? "/"
                                  : "");
+        route.has_matches_check = route.matches_check = is_plain && path;
         if (route_admit(p, route.role)) route_append(p->out, &route);
     }
 }

@@ -30,6 +30,7 @@
 #define RETRY     "conclave-retry"
 #define TRANSPORT "conclave-copies"
 #define READY     "conclave-ready"
+#define UNROUTED  "conclave-unrouted"
 
 struct setting {
     const char *path;
@@ -266,6 +267,29 @@ static void own_objects_add(struct settings *s) {
         path_add(s, settings[i][0], settings[i][1], NULL);
 }
 
+#define UNROUTED_SETTINGS(entry_point)                                                                                 \
+    {"http" STEP "routers" STEP UNROUTED "-" entry_point STEP "entryPoints" STEP "[0]", entry_point},                  \
+        {"http" STEP "routers" STEP UNROUTED "-" entry_point STEP "rule",                                              \
+         "Header(`User-Agent`,`" SITE_CHECK_USER_AGENT "`)"},                                                          \
+        {"http" STEP "routers" STEP UNROUTED "-" entry_point STEP "priority", "-2147483648"}, {                        \
+        "http" STEP "routers" STEP UNROUTED "-" entry_point STEP "service", "noop@internal"                            \
+    }
+
+/* Traefik drops a router with an invalid middleware, and its 404 looks like that of an application. These routers have
+ * the lowest priority, so they answer a site's check only then, with SITE_UNROUTED_STATUS. */
+static void unrouted_add(struct settings *s, const struct proxy_profile *profile) {
+    static const char *const plain[][2] = {UNROUTED_SETTINGS(ENTRY_POINT_HTTP)};
+    static const char *const secure[][2] = {
+        UNROUTED_SETTINGS(ENTRY_POINT_HTTPS),
+        {"http" STEP "routers" STEP UNROUTED "-" ENTRY_POINT_HTTPS STEP "tls", "true"}};
+    if (profile_entry_point(profile, (struct proxy_span){ENTRY_POINT_HTTP, strlen(ENTRY_POINT_HTTP)}))
+        for (size_t i = 0; i < ARRAY_SIZE(plain); i++)
+            path_add(s, plain[i][0], plain[i][1], NULL);
+    if (profile_entry_point(profile, (struct proxy_span){ENTRY_POINT_HTTPS, strlen(ENTRY_POINT_HTTPS)}))
+        for (size_t i = 0; i < ARRAY_SIZE(secure); i++)
+            path_add(s, secure[i][0], secure[i][1], NULL);
+}
+
 /* ---- one service ---- */
 
 static void object_add(struct settings *s) {
@@ -379,6 +403,7 @@ static void configuration_write(struct json_writer *w, const struct question *q,
          file && view_goes_on(view, w) && (service = question_service_after(q, view->state, service));)
         if (has_labels(view->state, service)) aliases_add(file->aliases, routing_site(&s.routing, service));
     if (s.manages) own_objects_add(&s);
+    if (s.manages && file) unrouted_add(&s, &file->aliases->profile);
     for (const struct service *service = NULL;
          view_goes_on(view, w) && (service = question_service_after(q, view->state, service));) {
         if (!has_labels(view->state, service)) continue;
