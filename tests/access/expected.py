@@ -54,7 +54,8 @@ inside       200 PUT    /v2/apps [{"id": "victim-web"}]
 inside       404 DELETE /v2/apps/victim-web/tasks/none
 inside       204 DELETE /v2/queue/victim-web/delay
 admin        422 DELETE /v2/leader?backup=none
-view         200 GET    /metrics,/metrics/snapshot,/flags,/roles,demand,config,members,hash,read,snapshots,scrub
+view-work    200 GET    /metrics
+view         200 GET    /metrics/snapshot,/flags,/roles,demand,config,members,hash,read,snapshots,scrub
 view         200 GET    /weights,/quota
 view         405 GET    commands/agent_gone
 own-inside   409 POST   exec?task=victim-task,exec?task=victim-web.1.1 {"type": "ATTACH_CONTAINER_OUTPUT", "attach_container_output": {"container_id": {"value": ""}}}

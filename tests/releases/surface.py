@@ -262,6 +262,7 @@ class Probes:
         self.all["backup metric ",] = lambda: {f"backup {line}" for line in self.metrics() if "_backup_" in line}
         self.all["key stack-5 ", "key x-backup "] = self.protected_stack
         self.all["variable one-off ",] = lambda: level.variables(self.cluster)
+        self.all["exit drill leader --plan :", "json drill leader --plan :"] = self.rejected_drill
         self.all["exit proxy ", "json proxy "] = self.proxy
         self.all[(*(f"{kind} volume {verb} litter " for kind in ("exit", "json") for verb in ("rm", "restore")),
                   "http master DELETE /conclave/v1/restore-points/")] = self.trash
@@ -275,6 +276,16 @@ class Probes:
         self.ids["DEPLOYMENT"] = str(json.loads(started)["number"])
         lines |= self.route("master", "POST", "deployments/DEPLOYMENT/cancel", "{}")
         return lines | self.route("master", "GET", "deployments/DEPLOYMENT")
+
+    def rejected_drill(self) -> set:
+        """A service that is still starting blocks a drill in every release. A broken one did so only in 0.5.0."""
+        file = self.cluster.where / "starting.yaml"
+        service = {"command": "sleep 600", "healthcheck": {"test": "false", "start_period": "1h"}}
+        file.write_text(json.dumps({"services": {"starting": service}}))
+        self.cluster.must("up", "-d", "-f", str(file))
+        lines = self.command("drill leader --plan", "-o", "json")
+        self.cluster.must("down", "starting")
+        return lines
 
     def protected_stack(self) -> set:
         """x-backup is not part of a service, so it comes back from another route."""

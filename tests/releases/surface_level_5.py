@@ -15,7 +15,7 @@ from secured import SecuredCluster
 JSON_COMMANDS = """volume ls --unknown;volume snapshot data;volume snapshot --stack vault;volume history
 volume history data;volume restore vault_notes --from POINT --as NAME;stack show vault;inspect vault-teller
 batch show once;backup test vault;backup status;backup ls;backup key
-backup restore --missing --dry-run;drill ls;drill show;drill leader --plan;incidents;incidents INCIDENT
+backup restore --missing --dry-run;drill ls;drill show;incidents;incidents INCIDENT
 incidents --search none;doctor --scrub"""
 
 EXIT_COMMANDS = """volume rm --unknown nothing;agent accept-mount nothing /none;volume restore nothing
