@@ -87,7 +87,8 @@ def alerts(bed: Rig) -> None:
             left = expiry - min(bed.until(EXPIRING, lambda: heard("TROUBLE"), 2 * LIFETIME_S))
         returned, quarter = time.time(), LIFETIME_S / 4
         bed.check(0 <= quarter - left <= ALERT_DELAY_S, f"{EXPIRING} arrived with {left:.0f} s of {LIFETIME_S} left")
-        bed.until("RESOLVED", lambda: len(heard("RESOLVED")) >= len(heard("TROUBLE")), 2 * LIFETIME_S)
+        # The alarms form one incident, whose last message says RESOLVED.
+        bed.until("RESOLVED", lambda: heard("RESOLVED")[-1:] == heard("")[-1:], 2 * LIFETIME_S)
         bed.check(expiries(bed)[0] > expiry, f"RESOLVED arrived {time.time() - returned:.0f} s after the outage")
         bed.await_sites(NAMES)
 
