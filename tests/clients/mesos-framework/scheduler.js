@@ -46,10 +46,30 @@ function tap(request) {
 const makeRequest = http.request;
 http.request = (...args) => tap(makeRequest(...args));
 
+// The library expects each "data" event to be one record, but Node.js 26 merges the HTTP chunks that arrive together.
+function splitRecords(response) {
+    if (response.statusCode !== 200) return;
+    const emit = response.emit.bind(response);
+    let pending = Buffer.alloc(0);
+    response.emit = (event, ...args) => {
+        if (event !== "data") return emit(event, ...args);
+        pending = Buffer.concat([pending, Buffer.from(args[0])]);
+        for (let at; (at = pending.indexOf("\n")) >= 0; ) {
+            const end = at + 1 + Number(pending.subarray(0, at).toString());
+            if (end > pending.length) break;
+            const record = pending.subarray(0, end).toString();
+            pending = pending.subarray(end);
+            emit("data", record);
+        }
+        return true;
+    };
+}
+
 class Driver extends Scheduler {
     subscribe() {
         super.subscribe();
         const request = this.httpRequest;
+        request.prependOnceListener("response", splitRecords);
         request.once("close", () => {
             if (request === this.httpRequest) setTimeout(() => this.subscribeElsewhere(), 250);
         });
