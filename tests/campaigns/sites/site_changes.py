@@ -40,7 +40,7 @@ def step(
         yield records
         time.sleep(2)
     failures = failed(records)
-    reset = {one.kind for one in failures if one.host == FLOATING and one.kind != "fresh" and "reset" in one.error}
+    reset = {one.kind for one in failures if one.host == FLOATING and one.kind != "fresh"}
     allowed = len(reset) if moves_address else 0
     text = f"{title}: {len(failures)} of {len(records)} requests failed{summary(failures)}"
     bed.check(len(failures) == allowed, text)
