@@ -54,6 +54,15 @@ static bool is_duplicate(const struct state *state, const struct slot *slot, con
     return false;
 }
 
+bool global_keeps_last_proxy(const struct state *state, const struct slot *slot) {
+    const struct service *service = state_service(state, slot->service);
+    const struct version *version = state_version(state, service->version);
+    if (!version->parsed->proxy || service->phase != SERVICE_UPDATING || service->counts.ready > 1) return false;
+    if (!slot_may_vacate(state, slot) || !slot_endpoint(state, slot)) return false;
+    const struct agent *agent = state_agent(state, state_task(state, slot->task)->agent);
+    return !agent_drains(agent) && placement_unmet(version, agent);
+}
+
 enum step global_step(const struct planner *p, const struct service_note *note, const struct slot *slot,
                       enum step due) {
     const struct state *state = p->view.state;
@@ -61,6 +70,7 @@ enum step global_step(const struct planner *p, const struct service_note *note, 
     const struct task *copy = state_task(state, slot->task);
     if (!service_is_global(state, service) || !slot_wanted(service, slot)) return due;
     if (slot->replace_ms) return slot_may_release(state, slot) ? STEP_release : due;
+    if (global_keeps_last_proxy(state, slot)) return STEP_none;
     if (slot_may_vacate(state, slot) && !is_eligible(state, service, state_agent(state, copy->agent))) {
         const struct agent *agent = state_agent(state, copy->agent);
         if (!agent->keep_copies || placement_unmet(state_version(state, service->version), agent)) return STEP_vacate;

@@ -15,5 +15,8 @@ bool slot_is_spare(const struct state *state, const struct slot *slot);
 /* Returns the machine on which the slot's new copy starts beside its old one, or NULL. Only the cluster's proxy does
  * that, because clients connect to each of its machines. */
 const struct agent *slot_overlap_agent(const struct state *state, const struct slot *slot);
+/* Whether the slot has the proxy's only serving copy, on a machine that an update excludes. That copy stays until
+ * another one serves, because every site would be down while the image is pulled. */
+bool global_keeps_last_proxy(const struct state *state, const struct slot *slot);
 
 #endif

@@ -272,7 +272,7 @@ static enum step slot_plan(struct visit *v, const struct slot *slot) {
     /* A lock may become free without a change of the slot. */
     v->polls |= !slot->task && slot->result == SLOT_OPEN && slot_locked(v->state, slot, v->planner->now.cluster_ms);
     enum step step = global_step(v->planner, v->note, slot, due);
-    v->polls |= step != due;
+    v->polls |= step != due || global_keeps_last_proxy(v->state, slot);
     if (step != due) return step;
     /* A copy that goes down with its host serves nobody any more, so it need not wait for its turn. */
     bool halts = v->service->phase == SERVICE_STEADY && copy_halts(v->state, state_task(v->state, slot->task));
