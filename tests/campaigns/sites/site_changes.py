@@ -32,18 +32,12 @@ def upload() -> str:
 
 
 @contextlib.contextmanager
-def step(
-    bed: Rig, title: str, hosts: Sequence[str] = (*HOSTS, FLOATING), moves_address: bool = False
-) -> Iterator[list[Record]]:
-    """A move of the floating address resets each connection that is open to it (docs/reference/FLOATING-ADDRESS.md)."""
+def step(bed: Rig, title: str, hosts: Sequence[str] = (*HOSTS, FLOATING)) -> Iterator[list[Record]]:
     with bed.traffic(title, "200ms", itertools.product(KINDS, hosts, [NAME])) as records:
         yield records
         time.sleep(2)
     failures = failed(records)
-    reset = {one.kind for one in failures if one.host == FLOATING and one.kind != "fresh"}
-    allowed = len(reset) if moves_address else 0
-    text = f"{title}: {len(failures)} of {len(records)} requests failed{summary(failures)}"
-    bed.check(len(failures) == allowed, text)
+    bed.check(not failures, f"{title}: {len(failures)} of {len(records)} requests failed{summary(failures)}")
 
 
 def shares(bed: Rig, copies: int) -> None:
@@ -98,9 +92,8 @@ def drains(bed: Rig) -> None:
     """The drained host's own address is left out, because a drain also stops its proxy."""
     holder = bed.holder()
     for host in next(one for one in bed.hosts.machines if one is not holder), holder:
-        is_holder = host is bed.holder()
-        title = f"a drain of {'the holder' if is_holder else 'another host'}"
-        with step(bed, title, [one for one in (*HOSTS, FLOATING) if one != host.address], moves_address=is_holder):
+        title = f"a drain of {'the holder' if host is bed.holder() else 'another host'}"
+        with step(bed, title, [one for one in (*HOSTS, FLOATING) if one != host.address]):
             bed.cli("agent", "drain", host.name, "--wait")
         bed.cli("agent", "undrain", host.name)
         bed.await_copies(NAME, 3)
