@@ -29,6 +29,7 @@ static const char order[] =
     "user add ls show grant revoke token rm import; audit; config get set check; hash; "
     "log ls tail grep stat export show verify; state show diff; snapshot save ls inspect verify restore; "
     "backup setup run ls status test restore key disable; drill leader machine zone ls show; "
+    "operation ls show pause resume cancel; "
     "recover plan apply; cert ca master agent show; dev up status kill stop pause resume down clean; dev; "
     "site ls show set-cert rm-cert renew; proxy up status; completion; manual; ";
 

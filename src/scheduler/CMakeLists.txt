@@ -11,6 +11,7 @@ file(GLOB CONCLAVE_SCHEDULER_SOURCES CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT
      "${CMAKE_CURRENT_SOURCE_DIR}/events/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/reader/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/api/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/marathon/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/notify/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/backups/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/drills/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/sites/*.c"
+     "${CMAKE_CURRENT_SOURCE_DIR}/operations/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/operations/*/*.c"
      "${CMAKE_CURRENT_SOURCE_DIR}/reader/*/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/api/*/*.c")
 
 # The pure core: no clock, randomness, I/O or writable global (tools/lint looks for them in its objects).

@@ -38,6 +38,7 @@
 #include "scheduler/node/region.h"
 #include "scheduler/node/repair_reports.h"
 #include "scheduler/notify/notifier.h"
+#include "scheduler/operations/operations.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/services/prepared_puts.h"
 #include "scheduler/state/principals.h"
@@ -90,6 +91,7 @@ static void master_term_ended(struct master *m) {
     notifier_term_ended(m->parts.notifier);
     backups_term_ended(m->parts.backups);
     drills_term_ended(m->parts.drills);
+    operations_term_ended(m->parts.operations);
     sites_term_ended(m->parts.sites);
     sessions_reset(m->parts.sessions);
     inverse_offers_reset(m->parts.inverse_offers);
@@ -512,6 +514,7 @@ static bool tick_proposals(struct master *m, uint64_t now_ms) {
     frameworks_tick(&m->frameworks);
     backups_tick(m->parts.backups, now_ms);
     sites_tick(m->parts.sites, now_ms);
+    operations_tick(m->parts.operations, now_ms);
     return false;
 }
 
@@ -591,6 +594,7 @@ static int open_parts(struct master *m, struct err *err) {
     p->backups = backups_new(p);
     p->sites = sites_new(p);
     p->drills = drills_new((struct drill_host){p, m->process.kill, master_alarms, m});
+    p->operations = operations_new(p);
     return api_open(p, &m->api, err);
 }
 
@@ -696,6 +700,7 @@ void master_close(struct master *m, void (*closed)(void *ctx), void *ctx) {
 
 void master_free(struct master *m) {
     api_free(m->api);
+    operations_free(m->parts.operations);
     notifier_free(m->parts.notifier);
     backups_free(m->parts.backups);
     sites_free(m->parts.sites);

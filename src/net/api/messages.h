@@ -14,6 +14,7 @@
 #include "conclave/join.pb-c.h"
 #include "conclave/log.pb-c.h"
 #include "conclave/maintenance.pb-c.h"
+#include "conclave/operation_api.pb-c.h"
 #include "conclave/output.pb-c.h"
 #include "conclave/point_api.pb-c.h"
 #include "conclave/recovery_api.pb-c.h"

@@ -18,6 +18,7 @@
 #include "scheduler/node/region.h"
 #include "scheduler/node/voters.h"
 #include "scheduler/notify/notifier.h"
+#include "scheduler/operations/operations.h"
 #include "scheduler/reader/backups/backup_alarms.h"
 #include "scheduler/reader/backups/backup_rows.h"
 #include "scheduler/sites/alarms.h"
@@ -115,6 +116,7 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     if (parts->lead->current) backup_space_warnings(parts->lead->state, agents_snapshot_space, parts->agents, ret);
     if (parts->lead->current) alarms_of_join_tokens(parts->lead->state, ret);
     if (parts->lead->current) sites_alarms(parts->sites, ret);
+    if (parts->lead->current) operations_alarms(parts->operations, ret);
     notifier_alarms(parts->notifier, ret);
     if (parts->lead->current && state_principals_unconfirmed(parts->lead->state))
         alarms_add(
@@ -199,11 +201,28 @@ static int floating_ips_describe(const struct call *call, Conclave__Admin__Statu
     return 0;
 }
 
+/* Describes the running operation, or else the latest one that waits for an administrator. Its message can quote a
+ * command's output, so it requires the view permission. */
+static char *cluster_op_describe(const struct call *call) {
+    const struct state *state = call->lead->state;
+    const struct cluster_op *shown = state_op_running(state);
+    char what[400];
+    for (const struct cluster_op *op = NULL; !state_op_running(state) && (op = state_op_after(state, op));)
+        if (!op_is_finished(op) && op->kind != OP_SCHEDULE) shown = op;
+    if (!shown) return NULL;
+    if (call->caller && !caller_may(call->caller, RIGHT_VIEW))
+        return shown->status == OP_RUNNING
+                   ? builder_text(call->arena, "Planned work (%s) is running", op_kind_name(shown->kind))
+                   : NULL;
+    op_describe(shown, what, sizeof what);
+    return builder_text(call->arena, "Operation %s; see conclave operation show %" PRIu64, what, shown->number);
+}
+
 /* Every user gets this, because it explains why their services are down. */
 static char *operation_describe(const struct call *call) {
     const struct drill *drill = state_drill_active(call->lead->state);
     char what[200], text[400];
-    if (!drill) return NULL;
+    if (!drill) return cluster_op_describe(call);
     drill_describe(drill, what, sizeof what);
     const char *progress = drill->phase < DRILL_FAULT    ? "The fault is about to start"
                            : drill->phase == DRILL_FAULT ? "The fault ends by itself"

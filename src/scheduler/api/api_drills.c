@@ -53,8 +53,7 @@ static void drill_start(struct drill_call *c, const Conclave__Drill__Survey *sur
     } else if (plan->refusal) {
         call_reply_format(call, 409, "Cannot start the drill: %s", plan->refusal);
     } else {
-        ProtobufCBinaryData packed = {.data = drill_alloc(&c->arena, protobuf_c_message_get_packed_size(&plan->base))};
-        packed.len = protobuf_c_message_pack(&plan->base, packed.data);
+        const ProtobufCBinaryData packed = builder_pack(&c->arena, &plan->base);
         call_propose(call,
                      COMMAND(drill_begin, .kind = c->kind, .target = plan->target, .n_agents = survey->n_agents,
                              .agents = survey->agents, .duration_ms = plan->duration_ms,

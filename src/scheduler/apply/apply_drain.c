@@ -2,6 +2,8 @@
  * Agents that operators take away: drain.h has the rules. */
 #include "scheduler/state/drain.h"
 
+#include <inttypes.h>
+
 #include "scheduler/apply/apply.h"
 #include "scheduler/state/volumes/volume_change.h"
 
@@ -16,9 +18,10 @@ enum outcome_code apply_agent_drain(struct apply *a, const Conclave__Log__AgentD
     if (c->move_volumes && c->keep_copies)
         return apply_refuse(a, "move_volumes and keep_copies are mutually exclusive");
     bool stricter = c->has_within_ms || c->move_volumes || (agent->keep_copies && !c->keep_copies);
-    if (agent->drained && !stricter) return OUTCOME_NO_CHANGE;
+    if (agent->drained && !stricter && !agent->drained_by_op) return OUTCOME_NO_CHANGE;
     agent_touch(a->state, agent);
-    agent->keep_copies = c->keep_copies;
+    agent->keep_copies = c->keep_copies && !agent->held;
+    agent->drained_by_op = false; /* The drain now outlasts the operation. */
     agent->move_volumes |= c->move_volumes;
     if (c->move_volumes || !agent->drained) volumes_forget_failures(a->state, agent);
     if (!agent->drained) {
@@ -42,6 +45,11 @@ enum outcome_code apply_agent_undrain(struct apply *a, const Conclave__Log__Agen
     struct agent *agent = apply_agent_named(a, c->agent_id, &code);
     if (!agent) return code;
     if (!agent->drained) return OUTCOME_NO_CHANGE;
+    const struct cluster_op *op = agent->held ? state_op_running(a->state) : NULL;
+    if (op && op->hold >= HOLD_DRAINED)
+        return apply_refuse(
+            a, "Operation %" PRIu64 " is working on %.64s: wait for it, or run conclave operation cancel %" PRIu64,
+            op->number, agent->hostname, op->number);
     apply_drain_end(a, agent);
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);
     return OUTCOME_OK;
@@ -55,8 +63,7 @@ void apply_drain_renew(struct apply *a, struct agent *agent) {
 
 void apply_drain_end(struct apply *a, struct agent *agent) {
     agent_touch(a->state, agent);
-    agent->drained = agent->drained_wall_ms = agent->evict_ms = agent->max_grace_ms = 0;
-    agent->evicted = agent->keep_copies = agent->mark_gone = agent->has_max_grace = agent->move_volumes = false;
+    agent_drain_clear(agent);
 }
 
 /* The tasks of an unreachable agent are killed when it returns. */

@@ -6,12 +6,15 @@
 
 #include "scheduler/apply/apply.h"
 #include "scheduler/apply/apply_notice.h"
+#include "scheduler/apply/operations/apply_cluster_op.h"
 
 enum outcome_code apply_drill_begin(struct apply *a, const Conclave__Log__DrillBegin *c) {
     struct state *state = a->state;
     uint8_t agents[DRILL_AGENTS_MAX * sizeof(uint32_t)];
+    char why[OP_TEXT_MAX];
     if (state_drill_active(state))
         return apply_refuse(a, "Drill %" PRIu64 " is still active; see conclave drill show", state->drill_last);
+    if (op_run_is_blocked(state, OP_DRILL, why, sizeof why)) return apply_refuse(a, "Cannot start the drill: %s", why);
     if (!drill_fault_valid(c->kind, c->n_agents, c->duration_ms) || strlen(c->target) > DRILL_TEXT_MAX ||
         strlen(c->user) > DRILL_TEXT_MAX || c->plan.len > DRILL_BYTES_MAX)
         return apply_refuse(a, "The drill is malformed or too large");
@@ -37,6 +40,7 @@ enum outcome_code apply_drill_begin(struct apply *a, const Conclave__Log__DrillB
     text_set(&drill->user, c->user);
     if (c->n_agents) bytes_set(&drill->agents, agents, c->n_agents * sizeof(uint32_t));
     bytes_set(&drill->plan, c->plan.data, c->plan.len);
+    apply_op_of_drill_begin(a, drill);
     return OUTCOME_OK;
 }
 
@@ -81,9 +85,12 @@ enum outcome_code apply_drill_step(struct apply *a, const Conclave__Log__DrillSt
         drill->incident_entry = history_add(a, drill, drill_kind_name(drill->kind));
     }
     drill->phase = c->phase;
+    if (c->phase == DRILL_FINISHED) {
+        drill->result = c->result;
+        text_set(&drill->summary, summary);
+    }
+    apply_op_of_drill_follow(a, drill);
     if (c->phase != DRILL_FINISHED) return OUTCOME_OK;
-    drill->result = c->result;
-    text_set(&drill->summary, summary);
     if (drill->incident_entry) incident_entry_end(a->state, history_add(a, drill, "step"), a->wall_ms);
     incident_entry_end(a->state, drill->incident_entry, a->wall_ms);
     drill->finished_wall_ms = a->wall_ms;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "scheduler/apply/apply.h"
+#include "scheduler/apply/operations/apply_cluster_op.h"
 #include "scheduler/state/authors.h"
 #include "services/spec/authority.h"
 
@@ -63,6 +64,7 @@ enum outcome_code apply_principal_rights(struct apply *a, const Conclave__Log__P
     if (!rights_make_tenant(rights, "*")) tenant_departure_record(a, known->rights);
     struct principal *p = tally_touch(a->state, RECORD_PRINCIPAL, known->number);
     text_set(&p->rights, rights);
+    apply_schedules_review(a);
     return OUTCOME_OK;
 }
 
@@ -84,6 +86,7 @@ enum outcome_code apply_principal_remove(struct apply *a, const Conclave__Log__P
     if (!known) return unknown(a, c->name);
     tenant_departure_record(a, known->rights);
     principal_drop(a->state, known->number);
+    apply_schedules_review(a);
     return OUTCOME_OK;
 }
 

@@ -7,6 +7,7 @@
 
 #include "scheduler/agents/drill_frames.h"
 #include "scheduler/drills/prober.h"
+#include "scheduler/state/operations/cluster_ops.h"
 #include "scheduler/drills/report.h"
 #include "scheduler/reader/drills/plan.h"
 #include "scheduler/reader/survival/entrances.h"
@@ -57,13 +58,13 @@ char *drill_masters_obstacle(const struct drill_host *host, struct arena *arena)
     struct alarms alarms = {0};
     replica_status(lead->replica, &r);
     for (const struct master_health *m = r.health.masters; m < r.health.masters + r.health.count; m++)
-        if (!m->works) return drill_text(arena, "master %" PRIu64 " %s", m->id, master_fault_text(m->fault));
+        if (!m->works) return builder_text(arena, "master %" PRIu64 " %s", m->id, master_fault_text(m->fault));
     host->alarms(host->ctx, &alarms);
     for (const struct alarm *a = alarms.items; a < alarms.items + alarms.n; a++)
-        if (!a->only_warns) return drill_text(arena, "alarm %s is active: %s", a->code, a->text);
+        if (!a->only_warns) return builder_text(arena, "alarm %s is active: %s", a->code, a->text);
     for (const struct incident_entry *e = NULL; (e = incident_entry_after(lead->state, e));)
         if (e->active && e->kind == INCIDENT_ALARM && e->master && e->master != r.node_id)
-            return drill_text(arena, "alarm %s is active: %s", e->name, e->text);
+            return builder_text(arena, "alarm %s is active: %s", e->name, e->text);
     return NULL;
 }
 
@@ -77,9 +78,9 @@ static void short_cut_note_add(DrillReport *plan, struct arena *arena) {
     }
     if (!slowest || slowest->predicted_ms + plan->tolerance_ms < plan->duration_ms) return;
     FIELD_APPEND(arena, plan, notes,
-                 drill_text(arena, "The cut %s too short to prove that %s fails over; %s.",
-                            slowest->predicted_ms < plan->duration_ms ? "may be" : "is", slowest->name,
-                            drill_duration_advice(slowest->predicted_ms + plan->tolerance_ms, arena)));
+                 builder_text(arena, "The cut %s too short to prove that %s fails over; %s.",
+                              slowest->predicted_ms < plan->duration_ms ? "may be" : "is", slowest->name,
+                              drill_duration_advice(slowest->predicted_ms + plan->tolerance_ms, arena)));
 }
 
 static void checks_complete(DrillReport *plan, const Request *r, struct arena *arena) {
@@ -88,7 +89,7 @@ static void checks_complete(DrillReport *plan, const Request *r, struct arena *a
         if (plan->checks[i]->service && plan->checks[i]->predicted_ms > longest_ms)
             longest_ms = plan->checks[i]->predicted_ms;
     for (size_t i = 0; i < r->n_probes; i++) {
-        DrillCheck *check = drill_message_new(arena, &conclave__drill_api__check__descriptor);
+        DrillCheck *check = builder_message(arena, &conclave__drill_api__check__descriptor);
         check->kind = (char *)"url";
         check->name = check->probe_url = r->probes[i];
         FIELD_SET(check, predicted_ms, longest_ms);
@@ -108,12 +109,12 @@ static void notes_add(const struct state *state, DrillReport *plan, struct arena
     if (drill_loses_tasks(state, plan->duration_ms))
         FIELD_APPEND(
             arena, plan, notes,
-            drill_text(
+            builder_text(
                 arena,
                 "The cut reaches agent_timeout_ms, so framework tasks on the target become unreachable or lost."));
     if (plan->n_masters && replace_ms && replace_ms <= plan->duration_ms)
         FIELD_APPEND(arena, plan, notes,
-                     drill_text(arena, "The cut reaches voter_replace_ms, so a standby may replace a voter."));
+                     builder_text(arena, "The cut reaches voter_replace_ms, so a standby may replace a voter."));
 }
 
 /* The masters give such a task up only after the agent timeout. */
@@ -125,8 +126,8 @@ static void batch_notes_add(const struct state *state, const Conclave__Drill__Su
                                     : "That task keeps running, because the cut ends before agent_timeout_ms.";
     for (size_t i = 0; i < survey->n_unrepeatable; i++)
         FIELD_APPEND(arena, plan, notes,
-                     drill_text(arena, "Batch %" PRIu64 " has --no-requeue and a task on the target. %s",
-                                survey->unrepeatable[i], effect));
+                     builder_text(arena, "Batch %" PRIu64 " has --no-requeue and a task on the target. %s",
+                                  survey->unrepeatable[i], effect));
     if (!is_at_risk) return;
     plan->batches_at_risk = survey->unrepeatable;
     plan->n_batches_at_risk = survey->n_unrepeatable;
@@ -137,17 +138,17 @@ static char *agent_refusal(const struct master_parts *parts, uint32_t number, ui
     const struct agent *agent = state_agent(parts->lead->state, number);
     const struct config_record *config = state_config(parts->lead->state);
     uint64_t forget_ms = config->agent_forget_ms;
-    if (!agent) return drill_text(arena, "an agent of the target was removed");
+    if (!agent) return builder_text(arena, "an agent of the target was removed");
     if (!agents_run_drills(parts->agents, number))
-        return drill_text(arena,
-                          "agent %s cannot cut its host off. That requires version 0.5.0, root, and a host with its "
-                          "own address that init or join has set up. On a development cluster, use conclave dev kill",
-                          agent->hostname);
+        return builder_text(arena,
+                            "agent %s cannot cut its host off. That requires version 0.5.0, root, and a host with its "
+                            "own address that init or join has set up. On a development cluster, use conclave dev kill",
+                            agent->hostname);
     if (agent->ephemeral && EPHEMERAL_TIMEOUTS * config->agent_timeout_ms < forget_ms)
         forget_ms = EPHEMERAL_TIMEOUTS * config->agent_timeout_ms;
     if (duration_ms + DRILL_RECONNECT_MS >= config->agent_timeout_ms + forget_ms)
-        return drill_text(arena, "the cluster would forget agent %s during the cut; use a shorter --duration",
-                          agent->hostname);
+        return builder_text(arena, "the cluster would forget agent %s during the cut; use a shorter --duration",
+                            agent->hostname);
     return NULL;
 }
 
@@ -159,23 +160,24 @@ static bool is_down_already(const struct state *state, const DrillCheck *check) 
 
 static char *refusal_find(const struct drill_host *host, const Request *r, const Conclave__Drill__Survey *survey,
                           struct arena *arena) {
-    const struct drill *active = state_drill_active(host->parts->lead->state);
     const DrillReport *plan = survey->plan;
-    if (active) return drill_text(arena, "drill %" PRIu64 " is still active; see conclave drill show", active->number);
+    char why[OP_TEXT_MAX];
+    if (op_run_is_blocked(host->parts->lead->state, OP_DRILL, why, sizeof why)) return builder_text(arena, "%s", why);
     const char *obstacle = survey->obstacle ? survey->obstacle : drill_masters_obstacle(host, arena);
-    if (obstacle) return drill_text(arena, "the cluster is degraded or busy (see conclave status): %s", obstacle);
+    if (obstacle) return builder_text(arena, "the cluster is degraded or busy (see conclave status): %s", obstacle);
     if (plan->refusal) return plan->refusal;
     if (kind_of(r) == DRILL_LEADER && !host->kill)
-        return drill_text(arena, "the leader does not run under systemd, so nothing would restart it. On a development "
-                                 "cluster, use conclave dev kill");
+        return builder_text(arena,
+                            "the leader does not run under systemd, so nothing would restart it. On a development "
+                            "cluster, use conclave dev kill");
     for (size_t i = 0; i < survey->n_agents; i++) {
         char *refusal = agent_refusal(host->parts, survey->agents[i], plan->duration_ms, arena);
         if (refusal) return refusal;
     }
     for (size_t i = 0; i < plan->n_checks && !r->force; i++)
         if (plan->checks[i]->whole_drill && !is_down_already(host->parts->lead->state, plan->checks[i]))
-            return drill_text(arena, "%s would be down for the whole drill; use --force to accept that",
-                              plan->checks[i]->name);
+            return builder_text(arena, "%s would be down for the whole drill; use --force to accept that",
+                                plan->checks[i]->name);
     return NULL;
 }
 
@@ -194,7 +196,7 @@ void drill_admit(const struct drill_host *host, const Request *r, const Conclave
     if (is_cut) notes_add(lead->state, plan, arena);
     if (is_cut) batch_notes_add(lead->state, survey, arena);
     if (drill_plan_has_master(plan, lead->leader_id)) {
-        plan->election = drill_message_new(arena, &conclave__drill_api__election__descriptor);
+        plan->election = builder_message(arena, &conclave__drill_api__election__descriptor);
         FIELD_SET(plan->election, predicted_ms, 2 * (uint64_t)replica_election_ms(lead->replica));
         FIELD_SET(plan->election, allowed_ms, plan->election->predicted_ms + plan->tolerance_ms);
     }

@@ -73,8 +73,7 @@ static void step_propose(struct drills *d, const struct drill *drill, enum drill
     arena_init(&arena, DRILL_ARENA_BYTES);
     step.drill = drill->number;
     step.phase = phase;
-    step.progress.data = drill_alloc(&arena, conclave__drill__progress__get_packed_size(d->run.progress));
-    step.progress.len = conclave__drill__progress__pack(d->run.progress, step.progress.data);
+    step.progress = builder_pack(&arena, &d->run.progress->base);
     if (phase == DRILL_FINISHED)
         FIELD_SET(&step, result, drill_judge(d->lead->state, drill, d->run.progress, &arena, &step.summary));
     d->proposes_start = drill->phase == DRILL_PREPARING && phase == DRILL_STARTING;
@@ -102,10 +101,10 @@ static enum drill_phase prepare(struct drills *d, const struct drill *drill) {
     if (clock_mono_ms() - run->begun_ms < (awaited || is_changing ? PREPARE_MAX_MS : PREPARE_MIN_MS))
         return DRILL_PREPARING;
     if (awaited)
-        run->progress->error = drill_text(&run->arena, "%s did not respond, so the fault was not started", awaited);
+        run->progress->error = builder_text(&run->arena, "%s did not respond, so the fault was not started", awaited);
     else if (is_changing || !drill_keeps_quorum(d->lead, d->observer.plan, NULL))
-        run->progress->error =
-            drill_text(&run->arena, "a master failed or the voters changed before the fault; see conclave members ls");
+        run->progress->error = builder_text(
+            &run->arena, "a master failed or the voters changed before the fault; see conclave members ls");
     else
         run->progress->error = drill_masters_obstacle(&d->host, &run->arena);
     return run->progress->error ? DRILL_FINISHED : DRILL_STARTING;
@@ -119,11 +118,11 @@ static void election_begin(struct drills *d, const struct drill *drill) {
     if (d->lead->term == drill->term || p->election || p->error) return;
     if (write_ms < -CLOCK_ERROR_MS) {
         if (drill->kind == DRILL_LEADER || drill->phase == DRILL_PREPARING)
-            p->error = drill_text(&d->run.arena, "the leader changed before the fault; try again");
+            p->error = builder_text(&d->run.arena, "the leader changed before the fault; try again");
         return;
     }
     if (!d->observer.plan->election) return;
-    p->election = drill_alloc(&d->run.arena, sizeof *p->election);
+    p->election = builder_alloc(&d->run.arena, sizeof *p->election);
     *p->election = *d->observer.plan->election;
     FIELD_SET(p->election, leader, d->lead->leader_id);
     FIELD_SET(p->election, elected_ms, at_least_zero(write_ms - d->lead->first_commit_ms));
@@ -173,7 +172,7 @@ static const char *recovery_obstacle(const struct drills *d, const Conclave__Dri
     if (survey->obstacle) return survey->obstacle;
     if (d->run.tasks.doubled) return "a replaced task is still running";
     if (!d->run.progress->injected) return "the target has not confirmed the fault";
-    if (down) return drill_text(arena, "%s is down", down);
+    if (down) return builder_text(arena, "%s is down", down);
     return drill_masters_obstacle(&d->host, arena);
 }
 

@@ -23,7 +23,7 @@ struct injector_agent {
 
 void injector_init(struct injector *j, const struct drill_host *host, const struct drill *drill, struct arena *arena) {
     *j = (struct injector){.host = host, .arena = arena};
-    j->agents = drill_alloc(arena, drill_agent_count(drill) * sizeof *j->agents);
+    j->agents = builder_alloc(arena, drill_agent_count(drill) * sizeof *j->agents);
 }
 
 static void on_timer_closed(uv_handle_t *handle) {
@@ -42,7 +42,7 @@ static void on_kill_timer(uv_timer_t *timer) {
     if (!j->host->kill) obstacle = "nothing would restart it";
     if (clock_mono_ms() > j->start_ms + KILL_LATE_MS) obstacle = "it was too busy at the scheduled time";
     if (obstacle) {
-        j->error = drill_text(j->arena, "the leader was not killed: %s", obstacle);
+        j->error = builder_text(j->arena, "the leader was not killed: %s", obstacle);
         return;
     }
     log_event(LOG_WARN, "drill_kill", "killing this process for a drill; its unit restarts it");
@@ -102,9 +102,9 @@ void injector_status_take(struct injector *j, const struct drill *drill, uint32_
     a->state = status->state == STATE(READY) && drill->phase >= DRILL_FAULT ? STATE(FAILED) : status->state;
     bool is_partial = drill->phase != DRILL_PREPARING && drill_agent_count(drill) > 1;
     if (a->state == STATE(FAILED) && !j->error)
-        j->error = drill_text(j->arena, "%s was not cut off%s: %s", agent_name(j, agent),
-                              is_partial ? ", although other machines of the zone may have been" : "",
-                              status->error ? status->error : "its agent did not receive the request in time");
+        j->error = builder_text(j->arena, "%s was not cut off%s: %s", agent_name(j, agent),
+                                is_partial ? ", although other machines of the zone may have been" : "",
+                                status->error ? status->error : "its agent did not receive the request in time");
 }
 
 const char *injector_awaited(const struct injector *j, const struct drill *drill,

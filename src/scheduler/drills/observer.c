@@ -25,7 +25,7 @@ static void observer_begin(struct observer *o, const struct drill *drill) {
     o->observation.elapsed_ms = -DRILL_LEAD_MS;
     for (size_t i = 0; i < o->plan->n_checks; i++)
         FIELD_APPEND(&o->arena, &o->observation, checks,
-                     drill_message_new(&o->arena, &conclave__drill__availability__descriptor));
+                     builder_message(&o->arena, &conclave__drill__availability__descriptor));
     o->prober = prober_start(o->plan);
 }
 

@@ -14,20 +14,20 @@
 DrillReport *drill_plan_load(const struct drill *drill, struct arena *arena) {
     const ProtobufCMessageDescriptor *type = &conclave__drill_api__drill__descriptor;
     DrillReport *plan = drill_plan_parse(drill, arena);
-    return plan && plan->n_checks <= DRILL_CHECKS_MAX + DRILL_URLS_MAX ? plan : drill_message_new(arena, type);
+    return plan && plan->n_checks <= DRILL_CHECKS_MAX + DRILL_URLS_MAX ? plan : builder_message(arena, type);
 }
 
 DrillProgress *drill_progress_load(const struct drill *drill, struct arena *arena) {
     const ProtobufCMessageDescriptor *type = &conclave__drill__progress__descriptor;
     DrillProgress *p =
         drill->progress.len ? protobuf_load(type, drill->progress.data, drill->progress.len, arena) : NULL;
-    return p ? p : drill_message_new(arena, type);
+    return p ? p : builder_message(arena, type);
 }
 
 char *drill_duration_advice(uint64_t allowed_ms, struct arena *arena) {
     if (allowed_ms >= DRILL_DURATION_MAX_MS)
-        return drill_text(arena, "use --duration %ds and a smaller --tolerance", DRILL_DURATION_MAX_MS / 1000);
-    return drill_text(arena, "use --duration %" PRIu64 "s or more", allowed_ms / 1000 + 1);
+        return builder_text(arena, "use --duration %ds and a smaller --tolerance", DRILL_DURATION_MAX_MS / 1000);
+    return builder_text(arena, "use --duration %" PRIu64 "s or more", allowed_ms / 1000 + 1);
 }
 
 static void check_measure(DrillCheck *check, Availability a, int64_t now_ms) {
@@ -65,12 +65,12 @@ static char *check_problem(const DrillReport *r, const DrillCheck *c, const Avai
     const char *reason = "";
     bool is_mostly_unready = a->unready_ms > c->allowed_ms && 2 * a->unready_ms >= c->measured_ms;
     if (c->service && (!a->probed || is_mostly_unready))
-        reason = drill_text(arena, ": no copy was ready for %.1f s; see conclave why %s", SECONDS(a->unready_ms),
-                            c->service);
+        reason = builder_text(arena, ": no copy was ready for %.1f s; see conclave why %s", SECONDS(a->unready_ms),
+                              c->service);
     else if (c->service)
-        reason = drill_text(arena, ": requests failed although a copy was ready; see conclave logs %s", c->service);
-    return drill_text(arena, "%s was down for %.1f s, but the prediction was %.1f s with a tolerance of %.1f s%s",
-                      c->name, SECONDS(c->measured_ms), SECONDS(c->predicted_ms), SECONDS(r->tolerance_ms), reason);
+        reason = builder_text(arena, ": requests failed although a copy was ready; see conclave logs %s", c->service);
+    return builder_text(arena, "%s was down for %.1f s, but the prediction was %.1f s with a tolerance of %.1f s%s",
+                        c->name, SECONDS(c->measured_ms), SECONDS(c->predicted_ms), SECONDS(r->tolerance_ms), reason);
 }
 
 /* The return of the target may have ended such an outage, so its length says nothing about a real failure. */
@@ -82,10 +82,10 @@ static bool failover_is_unproven(const DrillReport *r, const DrillCheck *c) {
 /* Returns NULL unless the entry is a failure. A leader that crashes and restarts at once leaves only an election. */
 static char *failure_text(const struct incident_entry *e, struct arena *arena) {
     if (e->kind == INCIDENT_QUORUM) return e->text;
-    if (e->kind == INCIDENT_MACHINES) return drill_text(arena, "More machines failed than the target has");
-    if (e->kind == INCIDENT_MACHINE) return drill_text(arena, "Machine %s failed", e->name);
+    if (e->kind == INCIDENT_MACHINES) return builder_text(arena, "More machines failed than the target has");
+    if (e->kind == INCIDENT_MACHINE) return builder_text(arena, "Machine %s failed", e->name);
     if (e->kind == INCIDENT_MASTER || (e->kind == INCIDENT_ELECTION && !strcmp(e->cause, "connection-lost")))
-        return drill_text(arena, "Master %" PRIu64 " failed", e->master);
+        return builder_text(arena, "Master %" PRIu64 " failed", e->master);
     return NULL;
 }
 
@@ -96,21 +96,23 @@ static char *unplanned_failures(const struct state *state, const struct drill *d
     for (const struct incident_entry *e = state_incident_entry(state, drill->incident_entry); e;
          e = incident_entry_after(state, e)) {
         const char *text = drill_plan_explains(plan, e) ? NULL : failure_text(e, arena);
-        if (text && !strstr(list, text)) list = drill_text(arena, "%s. %s", list, text);
+        if (text && !strstr(list, text)) list = builder_text(arena, "%s. %s", list, text);
     }
-    return *list ? drill_text(arena, "there were failures outside the target (see conclave incidents)%s", list) : NULL;
+    return *list ? builder_text(arena, "there were failures outside the target (see conclave incidents)%s", list)
+                 : NULL;
 }
 
 static void task_problems_add(DrillReport *r, const Conclave__DrillApi__Tasks *tasks, struct arena *arena) {
     const uint64_t explained = tasks->lost_as_predicted + tasks->lost_for_good;
     if (tasks->lost_for_good)
         FIELD_APPEND(arena, r, problems,
-                     drill_text(arena, "batch tasks with --no-requeue have failed (%" PRIu64 "); see conclave batch ls",
-                                tasks->lost_for_good));
+                     builder_text(arena,
+                                  "batch tasks with --no-requeue have failed (%" PRIu64 "); see conclave batch ls",
+                                  tasks->lost_for_good));
     if (tasks->lost > explained)
         FIELD_APPEND(arena, r, problems,
-                     drill_text(arena, "framework tasks were lost (%" PRIu64 "); see conclave task ls",
-                                tasks->lost - explained));
+                     builder_text(arena, "framework tasks were lost (%" PRIu64 "); see conclave task ls",
+                                  tasks->lost - explained));
 }
 
 static void problems_add(DrillReport *r, const DrillProgress *p, struct arena *arena) {
@@ -120,22 +122,23 @@ static void problems_add(DrillReport *r, const DrillProgress *p, struct arena *a
             FIELD_APPEND(arena, r, problems, check_problem(r, r->checks[i], p->observation->checks[i], arena));
     if (e && e->first_write_ms > e->allowed_ms)
         FIELD_APPEND(arena, r, problems,
-                     drill_text(arena, "the masters accepted no writes for %.1f s, but the prediction was %.1f s",
-                                SECONDS(e->first_write_ms), SECONDS(e->predicted_ms)));
+                     builder_text(arena, "the masters accepted no writes for %.1f s, but the prediction was %.1f s",
+                                  SECONDS(e->first_write_ms), SECONDS(e->predicted_ms)));
     if (r->tasks) task_problems_add(r, r->tasks, arena);
     if (r->n_checks && r->unobserved_ms > r->tolerance_ms + BLIND_MIN_MS)
         FIELD_APPEND(arena, r, problems,
-                     drill_text(arena, "no master was able to measure for %.1f s, so an outage may be missing",
-                                SECONDS(r->unobserved_ms)));
+                     builder_text(arena, "no master was able to measure for %.1f s, so an outage may be missing",
+                                  SECONDS(r->unobserved_ms)));
     if (!r->has_recovered_ms)
         FIELD_APPEND(arena, r, problems,
-                     drill_text(arena, "the cluster did not recover within %.0f s: %s", SECONDS(r->recovery_ms),
-                                r->waiting_for ? r->waiting_for : "see conclave status"));
+                     builder_text(arena, "the cluster did not recover within %.0f s: %s", SECONDS(r->recovery_ms),
+                                  r->waiting_for ? r->waiting_for : "see conclave status"));
     for (size_t i = 0; i < r->n_checks; i++)
         if (failover_is_unproven(r, r->checks[i]))
             FIELD_APPEND(arena, r, problems,
-                         drill_text(arena, "%s was down for the whole cut, which was too short to prove a failover; %s",
-                                    r->checks[i]->name, drill_duration_advice(r->checks[i]->allowed_ms, arena)));
+                         builder_text(arena,
+                                      "%s was down for the whole cut, which was too short to prove a failover; %s",
+                                      r->checks[i]->name, drill_duration_advice(r->checks[i]->allowed_ms, arena)));
 }
 
 /* The summary is the first problem. It preserves the unplanned failures, which the incident history drops later. */
@@ -161,9 +164,9 @@ enum drill_result drill_judge(const struct state *state, const struct drill *dri
 }
 
 static void moment_add(DrillReport *r, struct arena *arena, uint64_t at_ms, const char *subject, const char *what) {
-    Conclave__DrillApi__Moment *moment = drill_message_new(arena, &conclave__drill_api__moment__descriptor);
+    Conclave__DrillApi__Moment *moment = builder_message(arena, &conclave__drill_api__moment__descriptor);
     moment->at_ms = at_ms;
-    moment->text = drill_text(arena, "%s %s", subject, what);
+    moment->text = builder_text(arena, "%s %s", subject, what);
     FIELD_APPEND(arena, r, timeline, moment);
     for (size_t i = r->n_timeline - 1; i > 0 && r->timeline[i - 1]->at_ms > at_ms; i--) {
         r->timeline[i] = r->timeline[i - 1];
@@ -174,10 +177,10 @@ static void moment_add(DrillReport *r, struct arena *arena, uint64_t at_ms, cons
 static void timeline_add(DrillReport *r, const struct drill *drill, struct arena *arena) {
     const Conclave__DrillApi__Election *e = r->election;
     bool is_cut = drill->kind != DRILL_LEADER;
-    const char *target = is_cut ? drill_text(arena, "%s %s", r->kind, r->target) : r->target;
+    const char *target = is_cut ? builder_text(arena, "%s %s", r->kind, r->target) : r->target;
     moment_add(r, arena, 0, target, is_cut ? "is cut off" : "is killed");
     if (e && e->has_leader) {
-        const char *leader = drill_text(arena, "master %" PRIu64, e->leader);
+        const char *leader = builder_text(arena, "master %" PRIu64, e->leader);
         moment_add(r, arena, e->elected_ms, leader, "is elected");
         moment_add(r, arena, e->first_write_ms, leader, "commits its first write");
         if (e->has_first_offer_ms) moment_add(r, arena, e->first_offer_ms, leader, "sends its first offer");
@@ -209,7 +212,7 @@ static DrillReport *record_add(DrillReport *r, const struct drill *drill) {
 }
 
 DrillReport *drill_report_brief(const struct drill *drill, struct arena *arena) {
-    return record_add(drill_message_new(arena, &conclave__drill_api__drill__descriptor), drill);
+    return record_add(builder_message(arena, &conclave__drill_api__drill__descriptor), drill);
 }
 
 /* The measurements assume that the whole fault was injected, so an aborted drill shows none. */

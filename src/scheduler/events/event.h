@@ -148,6 +148,10 @@
     X(drill_passed, false, "Drill $d")                                                                                 \
     X(drill_failed, true, "Drill $d")                                                                                  \
     X(drill_aborted, true, "Drill $d")                                                                                 \
+    X(operation_started, false, "Operation $d")                                                                        \
+    X(operation_changed, false, "Operation $d")                                                                        \
+    X(operation_halted, true, "Operation $d")                                                                          \
+    X(operation_finished, false, "Operation $d")                                                                       \
     X(problem_began, true, "$d")                                                                                       \
     X(problem_ended, false, "$d")                                                                                      \
     X(master_repaired, true, "$d")                                                                                     \

@@ -11,6 +11,7 @@
 #include "scheduler/events/point_news.h"
 #include "scheduler/events/replica_news.h"
 #include "scheduler/state/drills.h"
+#include "scheduler/state/operations/cluster_ops.h"
 #include "scheduler/state/secrets.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/services/builds.h"
@@ -412,6 +413,23 @@ static void tell_drill(struct event_watch *w, const struct state *state) {
     tell(w, by_result[drill->result], detail);
 }
 
+/* Drills have their own events. */
+static void operation_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c) {
+    const struct cluster_op *op = c->cluster_op_step ? state_op(state, c->cluster_op_step->operation) : NULL;
+    enum cluster_event_type type = c->cluster_op_begin ? EVENT_operation_started : EVENT_operation_changed;
+    char detail[EVENT_TEXT_MAX + 1];
+    if (c->cluster_op_control) op = state_op(state, c->cluster_op_control->operation);
+    for (const struct cluster_op *at = NULL; c->cluster_op_begin && (at = state_op_after(state, at));)
+        op = at;
+    if (!op || (op->kind == OP_DRILL && !op_is_finished(op))) return;
+    if (op->status == OP_HALTED || op->status == OP_FAILED)
+        type = EVENT_operation_halted;
+    else if (op_is_finished(op))
+        type = EVENT_operation_finished;
+    op_describe(op, detail, sizeof detail);
+    tell(w, type, detail);
+}
+
 static void backup_events(struct event_watch *w, const struct state *state, const Conclave__Log__Command *c) {
     struct point_news news;
     if (backup_news_find(state, c, &news)) tell_point(w, &news);
@@ -715,6 +733,7 @@ static void command_events(struct event_watch *w, const struct state *state, con
     maintenance_events(w, state, c);
     backup_events(w, state, c);
     certificate_events(w, c);
+    operation_events(w, state, c);
     if (c->drill_begin || (c->drill_step && c->drill_step->phase == DRILL_FINISHED)) tell_drill(w, state);
     if (w->future_ms) clock_events(w, state, c);
     framework_events(w, state, c, outcome);

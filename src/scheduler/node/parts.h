@@ -63,6 +63,7 @@ struct master_parts {
     struct notifier *notifier;
     struct backups *backups;
     struct drills *drills;
+    struct operations *operations;
     struct sites *sites;
 };
 

@@ -153,6 +153,9 @@
     X(certificate_fail, CertificateFail, 6)                                                                            \
     X(certificate_request, CertificateRequest, 6)                                                                      \
     X(certificate_remove, CertificateRemove, 6)                                                                        \
+    X(cluster_op_begin, ClusterOpBegin, 6)                                                                             \
+    X(cluster_op_step, ClusterOpStep, 6)                                                                               \
+    X(cluster_op_control, ClusterOpControl, 6)                                                                         \
     X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route

@@ -28,5 +28,7 @@ uint32_t agent_running_tasks(const struct agent *agent);
 bool agent_evict_due(const struct agent *agent, uint64_t cluster_ms);
 /* Whether a drain that ends with AgentGone is complete. */
 bool agent_gone_due(const struct agent *agent);
+/* Removes the mark and the options of the drain from a record that the caller has touched. */
+void agent_drain_clear(struct agent *agent);
 
 #endif

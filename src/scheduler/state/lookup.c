@@ -260,3 +260,9 @@ bool agent_evict_due(const struct agent *agent, uint64_t cluster_ms) {
 bool agent_gone_due(const struct agent *agent) {
     return agent->mark_gone && agent->task_count == 0 && !agent_given_up(agent);
 }
+
+void agent_drain_clear(struct agent *agent) {
+    agent->drained = agent->drained_wall_ms = agent->evict_ms = agent->max_grace_ms = 0;
+    agent->evicted = agent->keep_copies = agent->mark_gone = agent->has_max_grace = agent->move_volumes = false;
+    agent->drained_by_op = false;
+}

@@ -227,7 +227,9 @@
     X(236, lead_ms, U64)                                                                                               \
     X(237, down, FLAG)                                                                                                 \
     X(238, vacating, FLAG)                                                                                             \
-    X(400, silent, FLAG) /* it is active, but some of its copies are unreachable: silence.h */
+    X(400, silent, FLAG)         /* it is active, but some of its copies are unreachable: silence.h */                 \
+    X(1700, held, FLAG)          /* the running operation is working on its host: operations/cluster_ops.h */          \
+    X(1701, drained_by_op, FLAG) /* that operation has drained it, and ends the drain */
 
 #define FRAMEWORK_RECORD(X)                                                                                            \
     X(1, number, U32) /* dense, from 1, never re-used */                                                               \

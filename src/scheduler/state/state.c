@@ -146,6 +146,7 @@ void state_begin_incarnation(struct state *state, uint32_t incarnation, uint64_t
     volume_jobs_begin_incarnation(state);
     backups_begin_incarnation(state);
     drills_begin_incarnation(state);
+    cluster_ops_begin_incarnation(state);
     deployments_begin_incarnation(state);
     services_begin_incarnation(state);
     locks_begin_incarnation(state);

@@ -159,7 +159,11 @@
     COUNTER(1601, certificate_revision, U64)                                                                           \
     TABLE(52, acme_account, ACME_ACCOUNT, struct acme_account, EXEMPT, "server email", acme_accounts,                  \
           acme_account_last, NO_HOOKS)                                                                                 \
-    COUNTER(1602, acme_account_last, U64)
+    COUNTER(1602, acme_account_last, U64)                                                                              \
+    TABLE(53, cluster_op, CLUSTER_OP, struct cluster_op, EXEMPT, "kind target status message", cluster_ops,            \
+          cluster_op_last, .check = cluster_ops_fault)                                                                 \
+    COUNTER(1700, cluster_op_last, U64)                                                                                \
+    COUNTER(1701, cluster_op_running, U64) /* the operation that the leader drives; 0: none */
 
 #define TABLES_SKIP(...)
 #define TABLES(X)         STATE_TABLES(X, TABLES_SKIP, TABLES_SKIP)
@@ -179,6 +183,7 @@
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/notices.h"
+#include "scheduler/state/operations/cluster_ops.h"
 #include "scheduler/state/points/point_records.h"
 #include "scheduler/state/principals.h"
 #include "scheduler/state/requests/idempotency.h"

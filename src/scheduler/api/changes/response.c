@@ -27,6 +27,7 @@ static const struct format {
     {&conclave__stacks__ticket__descriptor, .complete = ticket_response_complete},
     {&conclave__deployments__started__descriptor, .complete = deployment_response_complete},
     {&conclave__backup_api__started__descriptor, .complete = backup_run_response_complete},
+    {&conclave__operation_api__started__descriptor, .complete = operation_response_complete},
     {&conclave__drill_api__started__descriptor, .complete = drill_response_complete},
     {&conclave__backup_api__key__descriptor, .send = recovery_key_response_send},
     {&conclave__stacks__changed__descriptor, .send = stack_response_send},

@@ -88,6 +88,14 @@ void drill_response_complete(const Conclave__Log__ChangeResult *result, struct a
     started->number = result->number;
 }
 
+void operation_response_complete(const Conclave__Log__ChangeResult *result, struct arena *arena,
+                                 ProtobufCMessage *message) {
+    Conclave__OperationApi__Started *started = (Conclave__OperationApi__Started *)message;
+    (void)arena;
+    started->has_number = true;
+    started->number = result->number;
+}
+
 /* Appends a second object to the draft, and joins the two by replacing its opening brace. */
 void stack_changed_reply(const struct call *call, ProtobufCBinaryData draft, bool changed, uint64_t revision) {
     struct json_writer w;

@@ -11,7 +11,7 @@ typedef void response_sender(const struct call *call, const struct response *res
 
 response_completer service_response_complete, services_response_complete, volume_response_complete,
     secret_response_complete, ticket_response_complete, backup_run_response_complete, drill_response_complete,
-    deployment_response_complete;
+    operation_response_complete, deployment_response_complete;
 response_sender stack_response_send, batch_response_send, token_response_send, tokens_response_send,
     recovery_key_response_send;
 

@@ -51,9 +51,9 @@ static DrillCheck *check_use(struct plan_builder *p, const char *kind, const cha
                              const struct service *service) {
     DrillCheck *check = check_find(p->plan, name);
     if (check || p->plan->n_checks == DRILL_CHECKS_MAX) return check;
-    check = drill_message_new(p->arena, &conclave__drill_api__check__descriptor);
+    check = builder_message(p->arena, &conclave__drill_api__check__descriptor);
     check->kind = (char *)kind;
-    check->name = drill_text(p->arena, "%s", name);
+    check->name = builder_text(p->arena, "%s", name);
     check->service = service->job ? NULL : service->name;
     FIELD_SET(check, predicted_ms, 0);
     FIELD_APPEND(p->arena, p->plan, checks, check);
@@ -64,7 +64,7 @@ static char *outage_text(const struct plan_builder *p, const struct outage *o, c
     struct buf why;
     buf_init(&why, WHY_BYTES);
     outage_append(&why, p->view->state, o, quorum);
-    char *text = drill_text(p->arena, "%.*s", (int)why.len, (const char *)why.data);
+    char *text = builder_text(p->arena, "%.*s", (int)why.len, (const char *)why.data);
     buf_done(&why);
     return text;
 }
@@ -81,9 +81,9 @@ static void on_outage(void *ctx, const char *machine, const struct outage *o, co
     struct plan_builder *p = ctx;
     (void)machine;
     if (!o->service) {
-        p->plan->refusal = drill_text(p->arena, "%s. %s",
-                                      quorum->breaks ? "the quorum would be lost" : "agents would lose the masters",
-                                      outage_text(p, o, quorum));
+        p->plan->refusal = builder_text(p->arena, "%s. %s",
+                                        quorum->breaks ? "the quorum would be lost" : "agents would lose the masters",
+                                        outage_text(p, o, quorum));
     } else if (outage_is_of_site(o)) {
         struct proxy_urls urls = {0};
         site_urls_add(routing_site(p->view->routing, o->service), &urls);
@@ -125,7 +125,7 @@ static void probe_add(struct plan_builder *p, DrillCheck *check, char *url, stru
     check->probe_url = url;
     for (size_t i = 0; i < hosts.count; i++)
         FIELD_APPEND(p->arena, check, probe_addresses,
-                     drill_text(p->arena, IPV4_FORMAT ":%u", IPV4_PARTS(hosts.items[i]), port));
+                     builder_text(p->arena, IPV4_FORMAT ":%u", IPV4_PARTS(hosts.items[i]), port));
 }
 
 /* A request is sent only to the usual HTTP ports, because another server might store it as data. SSH and MySQL block
@@ -137,8 +137,8 @@ static void port_probe_add(struct plan_builder *p, DrillCheck *check, const stru
         bool http = port.inside == 80 || port.inside == 3000 || port.inside == 5000 || port.inside / 100 == 80;
         if (port.udp || port.address || port.inside == 22 || port.inside == 3306) continue;
         const struct entry_hosts hosts = entry_hosts_of(p, service, port);
-        char *url = drill_text(p->arena, "%s://" IPV4_FORMAT ":%u/", http ? "http" : "tcp", IPV4_PARTS(hosts.items[0]),
-                               port.port);
+        char *url = builder_text(p->arena, "%s://" IPV4_FORMAT ":%u/", http ? "http" : "tcp",
+                                 IPV4_PARTS(hosts.items[0]), port.port);
         probe_add(p, check, url, hosts, port.port);
     }
 }
@@ -191,7 +191,7 @@ static bool host_is_cut(const struct plan_builder *p, const char *endpoint) {
 
 static void agents_collect(struct plan_builder *p) {
     const struct state *state = p->view->state;
-    p->survey->agents = drill_alloc(p->arena, DRILL_AGENTS_MAX * sizeof(uint32_t));
+    p->survey->agents = builder_alloc(p->arena, DRILL_AGENTS_MAX * sizeof(uint32_t));
     for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));) {
         const struct address_block *block = agent_block_after(state, a, NULL);
         if (a->status != AGENT_ACTIVE) continue;
@@ -201,7 +201,7 @@ static void agents_collect(struct plan_builder *p) {
             p->survey->agents[p->survey->n_agents++] = a->number;
             FIELD_APPEND(p->arena, p->plan, machines, a->hostname);
         } else {
-            p->plan->refusal = drill_text(p->arena, "the target has more than %d agents", DRILL_AGENTS_MAX);
+            p->plan->refusal = builder_text(p->arena, "the target has more than %d agents", DRILL_AGENTS_MAX);
             return;
         }
     }
@@ -210,32 +210,32 @@ static void agents_collect(struct plan_builder *p) {
 /* A cut affects whole hosts, so the prediction is only valid if those run exactly the target's agents and masters. */
 static char *cut_mismatch(const struct plan_builder *p, const struct survival_target *target) {
     const struct soft *soft = p->view->soft;
-    if (target->matches > 1) return drill_text(p->arena, "several agents match '%s'", p->q->agent);
+    if (target->matches > 1) return builder_text(p->arena, "several agents match '%s'", p->q->agent);
     for (unsigned i = 0; i < soft->member_count; i++) {
         bool is_cut = host_is_cut(p, soft->members[i].http);
         if (is_cut == (target->masters >> i & 1)) continue;
-        return drill_text(p->arena, "master %" PRIu64 " %s", soft->members[i].id,
-                          is_cut ? "shares a host with the target, but is in another zone"
-                                 : "cannot be cut off, because no agent of the target runs on its host");
+        return builder_text(p->arena, "master %" PRIu64 " %s", soft->members[i].id,
+                            is_cut ? "shares a host with the target, but is in another zone"
+                                   : "cannot be cut off, because no agent of the target runs on its host");
     }
     for (const struct agent *a = NULL; (a = state_agent_next(p->view->state, a ? a->number : 0));)
         if (a->status == AGENT_ACTIVE && !is_target(p, a) && host_is_cut(p, a->http))
-            return drill_text(p->arena, "agent %s shares a host with the target, but is not part of it", a->hostname);
+            return builder_text(p->arena, "agent %s shares a host with the target, but is not part of it", a->hostname);
     return NULL;
 }
 
 bool drill_plan_make(const struct question *q, const struct view *view, struct arena *arena,
                      Conclave__Drill__Survey *ret) {
-    DrillReport *plan = drill_message_new(arena, &conclave__drill_api__drill__descriptor);
+    DrillReport *plan = builder_message(arena, &conclave__drill_api__drill__descriptor);
     struct plan_builder p = {.q = q, .view = view, .arena = arena, .survey = ret, .plan = plan};
     struct survival_target target;
     if (!survival_target_visit(view, q, on_outage, &p, &target)) return false;
     if (!target.matches) return true;
     ret->plan = plan;
     plan->kind = (char *)drill_kind_name(q->drill_kind);
-    plan->target = q->drill_kind == DRILL_LEADER ? drill_text(arena, "master %" PRIu64, view->soft->leader)
-                                                 : drill_text(arena, "%s", target.name);
-    plan->masters = drill_alloc(arena, REPLICA_MEMBERS_MAX * sizeof *plan->masters);
+    plan->target = q->drill_kind == DRILL_LEADER ? builder_text(arena, "master %" PRIu64, view->soft->leader)
+                                                 : builder_text(arena, "%s", target.name);
+    plan->masters = builder_alloc(arena, REPLICA_MEMBERS_MAX * sizeof *plan->masters);
     for (unsigned i = 0; i < view->soft->member_count; i++)
         if (target.masters >> i & 1) plan->masters[plan->n_masters++] = view->soft->members[i].id;
     agents_collect(&p);

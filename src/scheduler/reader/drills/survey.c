@@ -17,18 +17,18 @@ static char *agents_obstacle(const struct view *view, struct arena *arena) {
     for (const struct agent *a = NULL; (a = state_agent_next(view->state, a ? a->number : 0));) {
         if (agent_given_up(a) || a->down || (a->ephemeral && a->status != AGENT_ACTIVE)) continue;
         if (a->status != AGENT_ACTIVE || a->silent || view_agent_silent(view, a->number))
-            return drill_text(arena, "agent %s is not responding", a->hostname);
+            return builder_text(arena, "agent %s is not responding", a->hostname);
     }
     return NULL;
 }
 
 static char *volume_work_obstacle(const struct state *state, struct arena *arena) {
-    if (active_volume_job_after(state, NULL)) return drill_text(arena, "a volume snapshot or restore is running");
+    if (active_volume_job_after(state, NULL)) return builder_text(arena, "a volume snapshot or restore is running");
     for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));) {
-        if (v->phase == VOLUME_MOVING) return drill_text(arena, "volume %s is being moved", v->name);
+        if (v->phase == VOLUME_MOVING) return builder_text(arena, "volume %s is being moved", v->name);
         if (!volume_replicated(v) || v->phase != VOLUME_KEPT) continue;
         if (v->unconfirmed || v->waits || v->stage != STAGE_READY || !volume_secondary_is_current(v))
-            return drill_text(arena, "volume %s is not in sync (%s)", v->name, replication_state_name(v));
+            return builder_text(arena, "volume %s is not in sync (%s)", v->name, replication_state_name(v));
     }
     return NULL;
 }
@@ -36,12 +36,12 @@ static char *volume_work_obstacle(const struct state *state, struct arena *arena
 static char *service_obstacle(const struct diagnosis *d, struct arena *arena) {
     const struct service *s = d->service;
     if (d->health.trouble && d->reason.len)
-        return drill_text(arena, "%s has a problem: %.*s", s->name, (int)d->reason.len, (const char *)d->reason.data);
-    if (d->health.trouble) return drill_text(arena, "%s is %s", s->name, d->status);
+        return builder_text(arena, "%s has a problem: %.*s", s->name, (int)d->reason.len, (const char *)d->reason.data);
+    if (d->health.trouble) return builder_text(arena, "%s is %s", s->name, d->status);
     if (s->job || s->stopped) return NULL;
-    if (s->phase != SERVICE_STEADY || s->replacing) return drill_text(arena, "%s is being updated or moved", s->name);
+    if (s->phase != SERVICE_STEADY || s->replacing) return builder_text(arena, "%s is being updated or moved", s->name);
     if (service_is_in_transition(&d->facts) || d->health.severity > SEVERITY_WARNING)
-        return drill_text(arena, "%s is %s", s->name, d->status);
+        return builder_text(arena, "%s is %s", s->name, d->status);
     return NULL;
 }
 
@@ -91,7 +91,7 @@ static bool runs_in_target(const struct state *state, const struct batch *batch,
 }
 
 static void unrepeatable_list(const struct state *state, struct arena *arena, Conclave__Drill__Survey *ret) {
-    ret->unrepeatable = drill_alloc(arena, DRILL_CHECKS_MAX * sizeof *ret->unrepeatable);
+    ret->unrepeatable = builder_alloc(arena, DRILL_CHECKS_MAX * sizeof *ret->unrepeatable);
     for (const struct batch *b = NULL; (b = state_batch_next(state, b ? b->number : 0));)
         if (b->parsed->no_requeue && ret->n_unrepeatable < DRILL_CHECKS_MAX && runs_in_target(state, b, ret))
             ret->unrepeatable[ret->n_unrepeatable++] = b->number;

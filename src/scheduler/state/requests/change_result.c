@@ -66,6 +66,7 @@ static uint64_t number_of(const struct state *state, const Conclave__Log__Comman
     if (c->deployment_submit)
         return c->deployment_submit->has_number ? c->deployment_submit->number : state->deployment_last;
     if (c->backup_run) return state->backup_run_last;
+    if (c->cluster_op_begin) return state->cluster_op_last;
     if (c->drill_begin) return state->drill_last;
     if (c->join_token_add) return state->join_token_last;
     if (c->stack_rollback) return latest_revision(state, c->stack_rollback->role, c->stack_rollback->stack);

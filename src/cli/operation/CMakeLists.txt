@@ -1,0 +1,1 @@
+conclave_directory(conclave_cli_operation LIBS conclave_cli_service)

@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Lists the driver of each kind of operation. */
+#include "scheduler/operations/operations.h"
+
+const struct op_driver *op_driver_of(enum op_kind kind) {
+    static const struct op_driver *const drivers[OP_KINDS] = {
+        [OP_DRILL] = NULL, /* scheduler/drills drives it */
+    };
+    return drivers[kind];
+}
