@@ -31,7 +31,7 @@ stage() {
     DESTDIR=$root flock "$build" cmake --install "$build" --prefix "$1" --strip >/dev/null
     [ -z "$program" ] || install -s "$program" "$top/bin/conclave"
     gzip -9n "$top"/share/man/man1/*.1
-    install -D -m 644 -t "$root$2" "$here"/*.service
+    install -D -m 644 -t "$root$2" "$here"/*.service "$here"/*.path
     install -D -m 644 "$here/system-slice.conf" "$root$2/system.slice.d/10-conclave.conf"
     install -D -m 644 "$here/sysusers.conf" "$top/lib/sysusers.d/conclave.conf"
     install -D -m 644 "$here/tmpfiles.conf" "$top/lib/tmpfiles.d/conclave.conf"

@@ -15,6 +15,7 @@
 #include "agent/config.h"
 #include "agent/descriptor_budget.h"
 #include "agent/drills/drills.h"
+#include "agent/steps/steps.h"
 #include "agent/engine/engine.h"
 #include "agent/halt/watch.h"
 #include "agent/lifecycle/network_release.h"
@@ -89,6 +90,7 @@ struct agent_process {
     struct halt_watch *halt;
     struct agent_backups backups;
     struct agent_drills drills;
+    struct agent_steps steps;
     struct shortages *shortages;
     uv_signal_t term_signal, int_signal, hup_signal;
     uv_timer_t upkeep_timer; /* looks after the certificate, among others */
@@ -296,6 +298,7 @@ static void on_upkeep_timer(uv_timer_t *timer) {
     images_tick(a->images);
     agent_backups_tick(&a->backups);
     agent_drills_tick(&a->drills);
+    inbox_tick(&a->steps.inbox, false, clock_mono_ms());
     shortages_tick(a->shortages);
     witness_save(a->store.meta_fd, &a->store.witness);
     if (engine_live(a->engine) > 0) relay_watch_tick(&a->relay);
@@ -396,6 +399,7 @@ static void profile_make(struct agent_process *a) {
         .domain = c->domain,
         .ephemeral = c->ephemeral,
         .runs_drills = agent_may_drill(c->endpoint, c->tls_renew || a->notify.fd >= 0),
+        .runs_host_steps = a->notify.fd >= 0 && !inbox_refusal(INBOX_OF_AGENT),
         .address_lost = a->address.lost,
         .offered = &a->offered,
         .admission = &a->admission,
@@ -467,6 +471,7 @@ static void images_start(struct agent_process *a) {
 static int on_other_frame(void *ctx, uint16_t type, const uint8_t *payload, size_t len, struct err *err) {
     struct agent_process *a = ctx;
     if (type == CONCLAVE__LINK__FRAME_TYPE__DRILL_ORDER) return agent_drills_order_take(&a->drills, payload, len, err);
+    if (type == CONCLAVE__LINK__FRAME_TYPE__HOST_ORDER) return agent_steps_order_take(&a->steps, payload, len, err);
     return agent_backups_frame_take(&a->backups, type, payload, len, err);
 }
 
@@ -671,6 +676,8 @@ static int parts_open(struct agent_process *a, struct err *err) {
     a->drills =
         (struct agent_drills){&a->store, uplink_masters(a->uplink), a->config.ip, .enabled = a->profile.runs_drills};
     agent_drills_open(&a->drills);
+    a->steps = (struct agent_steps){uplink_masters(a->uplink), .enabled = a->profile.runs_host_steps};
+    inbox_init(&a->steps.inbox, INBOX_OF_AGENT, a->config.work_dir);
     shortages_start(a);
     signals_open(a);
     return 0;

@@ -24,6 +24,7 @@
 #include "cli/service/commands.h"
 #include "cli/slurm_commands/commands.h"
 #include "cli/term/usage.h"
+#include "host_step/runner.h"
 #include "scheduler/backups/state_worker.h"
 #include "scheduler/sites/worker.h"
 #include "scheduler/master_run.h"
@@ -49,6 +50,7 @@ CLI_COMMAND("manual", NULL, manual_main, "DIR", .help = "write the man pages int
 CLI_COMMAND("complete", NULL, complete_main, .help = NULL); /* for the scripts of conclave completion */
 CLI_COMMAND(BACKUP_WORKER_COMMAND, NULL, backup_worker_main, .help = NULL);
 CLI_COMMAND(STATE_WORKER_COMMAND, NULL, state_worker_main, .help = NULL);
+CLI_COMMAND(HOST_STEP_COMMAND, NULL, host_step_main, .help = NULL);
 CLI_COMMAND(SITE_WORKER_COMMAND, NULL, site_worker_main, .help = NULL);
 CLI_COMMAND(DNS_STANDBY_COMMAND, NULL, dns_standby_main, .help = NULL);
 CLI_COMMAND(IPV6_PROXY_COMMAND, NULL, ipv6_proxy_main, .help = NULL);

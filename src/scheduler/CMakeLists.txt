@@ -19,12 +19,12 @@ conclave_library(conclave_core SOURCES ${CONCLAVE_CORE_SOURCES} LIBS conclave_sp
 
 # The shells around it.
 conclave_library(conclave_scheduler SOURCES ${CONCLAVE_SCHEDULER_SOURCES}
-  LIBS conclave_core conclave_backup conclave_proxy conclave_marathon conclave_consensus conclave_wire_secrets conclave_operator conclave_net_api conclave_pattern conclave_wire conclave_net PkgConfig::UV PkgConfig::CURL)
+  LIBS conclave_core conclave_host_step conclave_backup conclave_proxy conclave_marathon conclave_consensus conclave_wire_secrets conclave_operator conclave_net_api conclave_pattern conclave_wire conclave_net PkgConfig::UV PkgConfig::CURL)
 
 # The same objects over the replica with test switches: for the simulator only.
 if(CONCLAVE_TESTS)
   conclave_library(conclave_scheduler_test SOURCES $<TARGET_OBJECTS:conclave_scheduler>
-    LIBS conclave_core conclave_backup conclave_proxy conclave_marathon conclave_consensus_test conclave_wire_secrets conclave_operator conclave_net_api conclave_pattern conclave_wire conclave_net PkgConfig::UV PkgConfig::CURL)
+    LIBS conclave_core conclave_host_step conclave_backup conclave_proxy conclave_marathon conclave_consensus_test conclave_wire_secrets conclave_operator conclave_net_api conclave_pattern conclave_wire conclave_net PkgConfig::UV PkgConfig::CURL)
 endif()
 
 # The web page. The script runs at every build, and touches only the files that have changed.

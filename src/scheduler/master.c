@@ -39,6 +39,7 @@
 #include "scheduler/node/repair_reports.h"
 #include "scheduler/notify/notifier.h"
 #include "scheduler/operations/operations.h"
+#include "scheduler/operations/roll/host_channel.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/services/prepared_puts.h"
 #include "scheduler/state/principals.h"
@@ -299,6 +300,7 @@ static void master_note(void *ctx, uint64_t id, const uint8_t *data, size_t len)
     if (backups_note_take(m->parts.backups, id, data, len)) return;
     if (master_zones_receive(&m->master_zones, id, data, len)) return;
     if (drills_note_take(m->parts.drills, data, len)) return;
+    if (host_channel_note_take(m->parts.hosts, id, data, len)) return;
     if (repair_report_receive(&m->lead, id, data, len)) return;
     if (!agents_note_take(m->parts.agents, id, data, len)) keyring_note_take(m->lead.keyring, id, data, len);
 }
@@ -496,6 +498,7 @@ static bool tick_scheduling(struct master *m, uint64_t now_ms) {
     offers_tick(p->offers, now_ms);
     notifier_tick(p->notifier, now_ms);
     drills_tick(p->drills);
+    host_channel_tick(p->hosts, now_ms);
     return false;
 }
 
@@ -595,6 +598,7 @@ static int open_parts(struct master *m, struct err *err) {
     p->sites = sites_new(p);
     p->drills = drills_new((struct drill_host){p, m->process.kill, master_alarms, m});
     p->operations = operations_new(p);
+    p->hosts = host_channel_new(p);
     return api_open(p, &m->api, err);
 }
 
@@ -701,6 +705,7 @@ void master_close(struct master *m, void (*closed)(void *ctx), void *ctx) {
 void master_free(struct master *m) {
     api_free(m->api);
     operations_free(m->parts.operations);
+    host_channel_free(m->parts.hosts);
     notifier_free(m->parts.notifier);
     backups_free(m->parts.backups);
     sites_free(m->parts.sites);

@@ -43,7 +43,7 @@ struct agent_profile {
     uint32_t tasks_max;
     struct host_alarm alarms[HOST_ALARMS];
     bool ephemeral;
-    bool runs_drills;
+    bool runs_drills, runs_host_steps;
     bool address_lost; /* The host no longer has the address in `endpoint`. */
     uint64_t process;  /* A random number. It tells this process from one on a copy of the work directory. */
 };

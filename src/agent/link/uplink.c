@@ -109,6 +109,7 @@ static int frame_take(struct uplink *u, uint16_t type, const uint8_t *payload, s
     case FRAME(BACKUP_ORDERS):
     case FRAME(BACKUP_LEASE):
     case FRAME(DRILL_ORDER):
+    case FRAME(HOST_ORDER):
         return u->options.on_other_frame ? u->options.on_other_frame(u->options.ctx, type, payload, len, err) : 0;
     case FRAME(IMAGE_ORDERS):
         return u->options.images ? images_orders_take(u->options.images, payload, len, err) : 0;

@@ -46,7 +46,7 @@ struct uplink_options { /* All pointers are borrowed. */
     const struct container_options *containers; /* NULL: the agent pulls no images in advance */
     /* Handles a request again that has waited for its permit. It is needed only with TLS. */
     void (*on_permit)(void *ctx, const struct http_request *request);
-    /* Takes BACKUP_ORDERS, BACKUP_LEASE and DRILL_ORDER. It may be NULL. */
+    /* Takes BACKUP_ORDERS, BACKUP_LEASE, DRILL_ORDER and HOST_ORDER. It may be NULL. */
     int (*on_other_frame)(void *ctx, uint16_t type, const uint8_t *payload, size_t len, struct err *err);
     /* These are as in master_link_options. */
     void (*on_accepted)(void *ctx, const struct address *master);

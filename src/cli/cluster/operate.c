@@ -65,8 +65,8 @@ static void flags_add(const struct operation *op, struct given *given, struct fl
     if (gives_agent_up(op))
         *flag++ = (struct flag){"force", FLAG_BOOL, &given->force, .value = "",
                                 .help = op->command == COMMAND_agent_gone
-                                            ? "proceed even if the agent is running tasks, or is cut off by a drill"
-                                            : "proceed even if the agent is cut off by a drill"};
+                                            ? "proceed even if the agent is running tasks, or is part of an operation"
+                                            : "proceed even if the agent is part of a drill or another operation"};
     if (op->command != COMMAND_agent_drain) return;
     *flag++ =
         (struct flag){"wait", FLAG_BOOL, &given->wait, 0, 0, false, "", "wait until no tasks are running on the agent"};
@@ -184,6 +184,11 @@ static int target_check(const struct options *o, const struct operation *op, con
                        "%.40s is cut off by drill %" PRIu64 ", and returns by itself; wait with conclave drill show "
                        "--follow, or use --force",
                        typed, agent->cut_by_drill);
+    if (agent && gives_agent_up(op) && !given->force && agent->held_by_operation)
+        return err_set(err, ERR_EXISTS,
+                       "operation %" PRIu64 " is working on %.40s, and returns it to service; wait with conclave "
+                       "operation show --follow, or use --force",
+                       agent->held_by_operation, typed);
     if (agent && op->command == COMMAND_agent_gone && !given->force && agent->running && agent_answers(o, agent))
         return err_set(err, ERR_EXISTS,
                        "%.40s is still online, so its tasks would be killed without a grace period; stop them first "

@@ -1,1 +1,1 @@
-conclave_directory(conclave_cli_operation LIBS conclave_cli_service)
+conclave_directory(conclave_cli_operation LIBS conclave_cli_service conclave_host_step PkgConfig::OPENSSL)

@@ -113,6 +113,8 @@ int operation_start(struct operation_client *c, const struct api_call *call) {
         stack_report("the operation was not confirmed; pass --yes to answer this without a prompt: %s", plan->question);
         return 1;
     }
+    rc = c->on_accepted ? c->on_accepted(c) : 0;
+    if (rc) return rc;
     start.result = &started;
     start.type = &conclave__operation_api__started__descriptor;
     start.args.confirm = plan->question != NULL;

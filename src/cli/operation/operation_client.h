@@ -15,6 +15,8 @@ typedef Conclave__OperationApi__Operation OperationReport;
 struct operation_client {
     struct service_client client;
     bool plan, yes, detach;
+    /* Is called after the plan was accepted, and before the operation starts. May be NULL. */
+    int (*on_accepted)(struct operation_client *c);
     /* Is called for each report while the operation is followed. A result other than 0 ends the command. May be NULL. */
     int (*on_report)(struct operation_client *c, const OperationReport *report);
 };

@@ -19,6 +19,7 @@
 #include "conclave/point_api.pb-c.h"
 #include "conclave/recovery_api.pb-c.h"
 #include "conclave/roles.pb-c.h"
+#include "conclave/roll_api.pb-c.h"
 #include "conclave/secrets.pb-c.h"
 #include "conclave/sites.pb-c.h"
 #include "conclave/stacks.pb-c.h"

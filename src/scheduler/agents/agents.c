@@ -257,6 +257,8 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
         agents_backup_report(a, l->agent, payload, len, &arena);
     else if (type == FRAME(DRILL_STATUS) && ours)
         agents_drill_status(a, l->agent, payload, len, &arena);
+    else if (type == FRAME(HOST_STATUS) && ours)
+        agents_host_status(a, l->agent, payload, len, &arena);
     else if (type == FRAME(IMAGES_HELD) && ours)
         agents_images_take(a, l, payload, len, &arena);
     else if (type == FRAME(IMAGE_WANTED) && ours)

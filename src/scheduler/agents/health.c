@@ -79,7 +79,7 @@ static bool has_just_switched(const struct agents *a, const struct agent_soft *s
 }
 
 struct agent_outage agents_outage(struct agents *a, const struct agent *agent) {
-    if (agent_given_up(agent) || agent->down || agent->ephemeral) return (struct agent_outage){0};
+    if (agent_given_up(agent) || agent->down || agent->held || agent->ephemeral) return (struct agent_outage){0};
     const struct agent_soft *soft = agents_soft(a, agent->number);
     if (soft->here && (!soft->history.failing || has_just_switched(a, soft))) return (struct agent_outage){0};
     enum agent_stall stall = soft->history.stall;

@@ -15,6 +15,7 @@
  *   points.c     the same for restore points, and the steps of volume jobs
  *   backup_frames.c  the frames of scheduler/backups
  *   drill_frames.c   the frames of scheduler/drills
+ *   host_frames.c    the frames of scheduler/operations
  *   replicas.c   the same for the sides of replicated volumes
  *   unknown_replicas.c   replicas that the log does not account for
  *   image_copies.c  which agents have a pushed image, and are to keep it
@@ -56,6 +57,7 @@
 #include "scheduler/agents/agents.h"
 #include "scheduler/agents/backup_frames.h"
 #include "scheduler/agents/drill_frames.h"
+#include "scheduler/agents/host_frames.h"
 #include "scheduler/agents/images.h"
 #include "scheduler/agents/leader_report.h"
 #include "scheduler/agents/lease_book.h"
@@ -375,6 +377,8 @@ struct agents {
     void *backup_ctx;
     agents_drill_status_take drill_status_take;
     void *drill_ctx;
+    agents_host_status_take host_status_take;
+    void *host_ctx;
     unsigned links_max;
     struct queue links, due; /* struct agent_link: all but `unswept`, and those that are due something */
     struct queue unswept;    /* links that have still to get `sweep_due`, which is for all */

@@ -22,7 +22,7 @@
 #include "scheduler/api/changes/member_attempt.h"
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/frameworks/events.h"
-#include "scheduler/node/drill_quorum.h"
+#include "scheduler/node/planned_work.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/node/members.h"
 #include "scheduler/node/voters.h"
@@ -222,7 +222,7 @@ static void members_post(struct call *call, ProtobufCMessage *message) {
     if (!members_changing(call->parts->members) && resend_settle(call, &change, &attempt)) return;
     int rc = members_changing(call->parts->members)
                  ? err_set(&err, ERR_BUSY, "Another membership change is in progress: wait for it to finish")
-                 : drill_member_change_check(lead, &change, &err);
+                 : planned_work_check(lead, &change, &err);
     if (rc == 0) rc = replica_change_check(lead->replica, &change, &err);
     if (rc == 0 && change.type == REPLICA_PROMOTE && !change.force && keyring_owes(lead->keyring, change.id))
         rc = err_set(&err, ERR_BUSY,

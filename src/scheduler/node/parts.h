@@ -64,6 +64,7 @@ struct master_parts {
     struct backups *backups;
     struct drills *drills;
     struct operations *operations;
+    struct host_channel *hosts;
     struct sites *sites;
 };
 

@@ -3,7 +3,8 @@
 
 #include <string.h>
 
-#include "scheduler/node/drill_quorum.h"
+#include "scheduler/node/planned_work.h"
+#include "scheduler/state/operations/cluster_ops.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/node/master_zones.h"
 #include "scheduler/node/voter_policy.h"
@@ -36,6 +37,7 @@ static struct voter_facts facts_of(const struct leader *lead, const struct repli
     const struct master_health *health = &status->health.masters[i];
     const struct member_record *record = state_member(lead->state, peer->id);
     const struct replica_change promotion = {.type = REPLICA_PROMOTE, .id = peer->id};
+    const bool is_held = state_op_holding_master(lead->state, peer->id) != NULL; /* It keeps its vote. */
     struct voter_facts facts = {.id = peer->id,
                                 .voter = peer->voter,
                                 .leader = peer->id == status->node_id,
@@ -44,7 +46,8 @@ static struct voter_facts facts_of(const struct leader *lead, const struct repli
                                 .pinned = record && record->pinned,
                                 .works = health->works,
                                 .link_broken = has_broken_link(&status->health, i),
-                                .failing_ms = health->fault == MASTER_FAULT_RECOVERING ? 0 : health->failing_ms,
+                                .failing_ms =
+                                    health->fault == MASTER_FAULT_RECOVERING || is_held ? 0 : health->failing_ms,
                                 .working_ms = health->working_ms,
                                 .zone = zone_number(lead, status, i),
                                 .zone_pending = !master_zone_is_reported(lead, peer->id)};
@@ -74,7 +77,7 @@ static void on_role_changed(void *ctx, int status, const char *why) {
 
 static void role_change(struct voters *voters, const struct replica_change *change) {
     struct err err;
-    if (drill_member_change_check(voters->lead, change, &err) != 0) return;
+    if (planned_work_check(voters->lead, change, &err) != 0) return;
     if (!members_change_begin(voters->members)) return;
     if (replica_change(voters->lead->replica, change, on_role_changed, voters->members, &err) != 0)
         members_change_end(voters->members);

@@ -9,8 +9,10 @@
 #include "base/clock.h"
 #include "scheduler/notify/admission.h"
 #include "scheduler/notify/grouped_alerts.h"
+#include "scheduler/notify/planned_effects.h"
 #include "scheduler/reader/answer.h"
 #include "scheduler/reader/reader.h"
+#include "scheduler/state/operations/cluster_ops.h"
 #include "wire/health/master_alarms.h"
 
 #define LOOK_MS           2000
@@ -43,7 +45,7 @@ static void masters_add(struct look *look, const struct leader *lead) {
     replica_status(lead->replica, &r);
     for (unsigned i = 0; i < r.health.count; i++) {
         const struct master_health *master = &r.health.masters[i];
-        if (master->works) continue;
+        if (master->works || state_op_holding_master(lead->state, master->id)) continue;
         (void)snprintf(name, sizeof name, "%" PRIu64, master->id);
         (void)snprintf(text, sizeof text, "the master at %s %s. Next: %s", r.peers[i].address,
                        master_fault_text(master->fault), master_fault_advice(master->fault));
@@ -81,6 +83,7 @@ static void look_finish(struct lookout *l, const uint8_t *answer, size_t len) {
     if (l->mode == ALERTS_SEPARATE) masters_add(&look, l->parts->lead);
     alarm_watch_list(l->alarms, &look.problems);
     if (len) (void)buf_append(&look.problems, answer, len);
+    if (!look.problems.failed) planned_effects_mute(l->parts, &look.problems);
     if (!look.problems.failed) recorder_take_problems(l->recorder, &look.problems, clock_mono_ms());
     if (!look.problems.failed && l->mode == ALERTS_GROUPED) look_group(&look, l->parts->lead->state);
     if (!look.problems.failed && l->mode != ALERTS_OFF) changes_propose(l, &look);

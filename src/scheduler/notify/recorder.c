@@ -13,6 +13,7 @@
 #include "scheduler/node/master_info.h"
 #include "scheduler/notify/grouping.h"
 #include "scheduler/reader/question.h"
+#include "scheduler/state/operations/cluster_ops.h"
 #include "scheduler/state/volumes/replicas.h"
 
 #define SAMPLE_MS           500
@@ -172,7 +173,8 @@ static void masters_observe(struct recorder *r, uint64_t now_ms) {
     for (unsigned i = 0; i < status.health.count; i++) {
         struct master_health *master = &status.health.masters[i];
         const struct replica_peer_status *peer = &status.peers[i];
-        if (master->fault <= MASTER_FAULT_RECOVERING) continue;
+        if (master->fault <= MASTER_FAULT_RECOVERING || state_op_holding_master(r->parts->lead->state, master->id))
+            continue;
         bool may_be_joining = !master->voter && (peer->match_index == 0 || master->fault == MASTER_FAULT_LAGGING);
         bool rejected = master->fault == MASTER_FAULT_DOWN && peer->refused;
         if (is_silenced_by_disk(r->parts->lead->state, master)) master->fault = MASTER_FAULT_DISK_STALLED;

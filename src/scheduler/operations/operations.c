@@ -8,11 +8,14 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "scheduler/operations/roll/roll.h"
 #include "wire/protobuf.h"
 #include "wire/utf8.h"
 
 #define TICK_MS      100
-#define RETRY_MS     1000    /* after a step that was not applied */
+#define RETRY_MS     1000 /* after a step that was not applied */
+#define SCHEDULES_MS 1000
+#define SETTLE_MS    10000   /* a new leader must know which hosts respond before it plans a roll */
 #define LONG_WAIT_MS 3600000 /* without a step, before OPERATION_WAITING */
 
 struct operations {
@@ -21,7 +24,7 @@ struct operations {
     uint64_t number;
     enum op_kind kind;
     bool is_loaded, is_proposing;
-    uint64_t tick_ms;
+    uint64_t tick_ms, schedules_ms;
     char waiting_for[OP_TEXT_MAX + 1];
 };
 
@@ -122,18 +125,23 @@ uint64_t op_step_age_ms(const struct op_run *run) {
 static void run_stop(struct operations *o) {
     if (o->driver && o->driver->stop) o->driver->stop(&o->run);
     arena_done(&o->run.arena);
-    o->run.own = NULL;
+    o->run.own = o->run.progress = NULL;
     o->driver = NULL;
     o->number = 0;
     o->is_loaded = false;
     o->waiting_for[0] = '\0';
 }
 
+void *op_message_load(const ProtobufCMessageDescriptor *type, struct bytes bytes, struct arena *arena) {
+    ProtobufCMessage *message = NULL;
+    return protobuf_parse(type, bytes.data, bytes.len, 0, arena, &message, NULL) == 0 ? message : NULL;
+}
+
 static void run_load(struct operations *o, const struct cluster_op *op) {
     struct op_run *run = &o->run;
     arena_done(&run->arena);
-    run->plan = protobuf_load(o->driver->plan, op->plan.data, op->plan.len, &run->arena);
-    run->progress = protobuf_load(o->driver->progress, op->progress.data, op->progress.len, &run->arena);
+    run->plan = op_message_load(o->driver->plan, op->plan, &run->arena);
+    run->progress = op_message_load(o->driver->progress, op->progress, &run->arena);
     run->needs_cleanup = op->needs_cleanup;
     run->hosts.hold = op->hold;
     run->hosts.agent_count = op_agent_count(op);
@@ -148,6 +156,10 @@ static void run_load(struct operations *o, const struct cluster_op *op) {
 void operations_tick(struct operations *o, uint64_t now_ms) {
     struct op_run *run = &o->run;
     const struct cluster_op *op = state_op_running(run->lead->state);
+    if (now_ms >= o->schedules_ms && leader_current_for_ms(run->lead) >= SETTLE_MS) {
+        o->schedules_ms = now_ms + SCHEDULES_MS;
+        schedules_tick(run->parts, clock_wall_ms());
+    }
     if (o->driver && (!op || op->number != o->number)) run_stop(o);
     if (!op || !op_driver_of(op->kind) || o->is_proposing || now_ms < o->tick_ms) return;
     o->tick_ms = now_ms + TICK_MS;

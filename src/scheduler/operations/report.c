@@ -2,7 +2,6 @@
 #include "scheduler/operations/report.h"
 
 #include "scheduler/operations/operations.h"
-#include "wire/protobuf.h"
 
 void op_report_step(const struct op_view *view, OpReport *report, const char *name, const char *state,
                     const char *detail) {
@@ -46,8 +45,8 @@ OpReport *op_report(const struct master_parts *parts, const struct cluster_op *o
     if (!driver) return r;
     const struct op_view view = {parts,
                                  op,
-                                 protobuf_load(driver->plan, op->plan.data, op->plan.len, arena),
-                                 protobuf_load(driver->progress, op->progress.data, op->progress.len, arena),
+                                 op_message_load(driver->plan, op->plan, arena),
+                                 op_message_load(driver->progress, op->progress, arena),
                                  is_admin,
                                  arena};
     if (view.plan && view.progress) driver->describe(&view, r);

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "scheduler/state/operations/cluster_ops.h"
 #include "scheduler/state/backups/backup_groups.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/points/data_plan.h"
@@ -13,9 +14,10 @@
 #include "scheduler/state/volumes/activities.h"
 #include "scheduler/state/volumes/replicas.h"
 
-#define POINT_WORK      20000 /* records that one run examines */
-#define VOLUME_WORK     500
-#define PROTECTION_WORK 100
+#define OPERATION_WAIT_MS 3600000
+#define POINT_WORK        20000 /* records that one run examines */
+#define VOLUME_WORK       500
+#define PROTECTION_WORK   100
 
 /* ---- expiry ---- */
 
@@ -88,9 +90,16 @@ static bool is_ready(const struct point_policy *policy, const struct state *stat
            policy->is_connected(policy->ctx, agent);
 }
 
+/* A reboot would interrupt the upload. A step that hangs must not stop the backups, so the wait is limited. */
+static bool waits_for_operation(const struct state *state, const struct volume *v, uint64_t wall_ms) {
+    const struct cluster_op *op = volume_agent(state, v)->held ? state_op_running(state) : NULL;
+    return op && wall_ms >= op->held_wall_ms && wall_ms - op->held_wall_ms < OPERATION_WAIT_MS;
+}
+
 static bool is_due(const struct point_policy *policy, const struct state *state, const struct volume *v,
                    uint64_t wall_ms) {
-    return volume_has_data(v) && wall_ms >= volume_snapshot_due_ms(state, v, wall_ms) && is_ready(policy, state, v);
+    return volume_has_data(v) && wall_ms >= volume_snapshot_due_ms(state, v, wall_ms) && is_ready(policy, state, v) &&
+           !waits_for_operation(state, v, wall_ms);
 }
 
 /* A new snapshot replaces those that await their upload. If the schedule is faster than the uploads, a group would then

@@ -97,7 +97,8 @@ static const char *replacement_cause(const struct volume_status *vs) {
     bool catching_up = p && p->connected ? p->syncing || p->peer_disk > DISK_DISKLESS
                                          : s->now && vs->primary.all.steady_ms < RECONNECT_MS &&
                                                s->evidence.proven_session && s->now->complete;
-    if (stale_ms >= REPLICA_REPLACE_MS && !catching_up) return "the previous secondary did not reconnect";
+    if (stale_ms >= REPLICA_REPLACE_MS && !catching_up && !s->agent->held)
+        return "the previous secondary did not reconnect";
     bool is_misfit = s->agent->status == AGENT_ACTIVE &&
                      placement_of_standby(vs->state, vs->v, s->agent, NULL).misfit == MISFIT_CONSTRAINT;
     return is_misfit ? "the service could not run on the previous secondary's machine" : NULL;

@@ -26,6 +26,7 @@
 #include "scheduler/reader/shares.h"
 #include "scheduler/reader/summary.h"
 #include "scheduler/reader/troubles.h"
+#include "scheduler/reader/survival/planned_downtime.h"
 #include "scheduler/reader/survival/risks.h"
 #include "scheduler/reader/survival/survival.h"
 #include "scheduler/reader/proxy/plan.h"
@@ -169,6 +170,7 @@ static const struct {
     [QUESTION_BATCH_TASK] = {batch_task_write, 0, NULL},
     [QUESTION_BATCH_WHY] = {batch_why_write, SOFT_AGENTS, NULL},
     [QUESTION_DRILL] = {drill_survey_write, SOFT_AGENTS | SOFT_MEMBERS, "application/octet-stream"},
+    [QUESTION_ROLL] = {planned_downtime_write, SOFT_AGENTS | SOFT_MEMBERS, "application/octet-stream"},
     [QUESTION_PROXY] = {proxy_plan_write, 0, "application/octet-stream"},
     [QUESTION_TROUBLES] = {troubles_write, SOFT_AGENTS | SOFT_MEMBERS, "application/octet-stream"},
 };
@@ -192,7 +194,7 @@ void answer_write(const struct question *q, const struct view *view, struct buf 
     struct routing routing = {.state = view->state};
     bool has_rows = q->kind == QUESTION_STACKS || q->kind == QUESTION_SERVICES || q->kind == QUESTION_SERVICE ||
                     q->kind == QUESTION_WHY || q->kind == QUESTION_OVERVIEW || q->kind == QUESTION_SERVICE_METRICS ||
-                    q->kind == QUESTION_TROUBLES || q->kind == QUESTION_DRILL;
+                    q->kind == QUESTION_TROUBLES || q->kind == QUESTION_DRILL || q->kind == QUESTION_ROLL;
     struct needs needs = {0};
     struct risks risks = {0};
     own.risks = has_rows ? &risks : NULL;

@@ -357,6 +357,7 @@ bool question_is_short(const struct question *q, const struct state *state) {
     case QUESTION_BACKUP_STATUS:
         return backups_are_short(state);
     case QUESTION_DRILL:
+    case QUESTION_ROLL:
         return false;
     case QUESTION_SURVIVAL:
         return survival_is_short(state, agents, tasks);

@@ -52,6 +52,7 @@ enum question_kind {                           /* Mesos' first: their plain form
                      QUESTION_BATCH_TASK,      /* GET /conclave/v1/batches/N/tasks/INDEX */
                      QUESTION_BATCH_WHY,       /* GET /conclave/v1/batches/N/why */
                      QUESTION_DRILL,           /* for scheduler/drills: drills/survey.h */
+                     QUESTION_ROLL,            /* for scheduler/operations: survival/planned_downtime.h */
                      QUESTION_PROXY,           /* for scheduler/sites: proxy/plan.h */
                      QUESTION_TROUBLES,        /* for the webhook: troubles.h */
 };

@@ -15,6 +15,7 @@
 #include "scheduler/reader/volumes/replica_reasons.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/drills.h"
+#include "scheduler/state/operations/cluster_ops.h"
 #include "scheduler/state/maintenance.h"
 #include "wire/arena.h"
 #include "wire/protobuf.h"
@@ -123,6 +124,9 @@ static void agent_row(struct rows *rows, const struct view *view, const struct a
     row.has_awaits_removal = row.awaits_removal = a->move_volumes && drain_awaits_removal(view->state, a);
     row.has_ephemeral = row.ephemeral = a->ephemeral;
     const struct drill *drill = state_drill_cutting(view->state, a->number, view->soft->cluster_ms);
+    const struct cluster_op *op = a->held ? state_op_running(view->state) : NULL;
+    row.has_held_by_operation = op != NULL;
+    row.held_by_operation = op ? op->number : 0;
     row.has_cut_by_drill = drill != NULL;
     row.cut_by_drill = drill ? drill->number : 0;
     row.maintenance = (char *)agent_maintenance_phase(a);

@@ -17,9 +17,9 @@
 
 #define OUTAGE_DELAY_MS 40000 /* a service that stays down fires an alert, whatever explains it */
 
-/* A machine that is down for maintenance, or that an autoscaler has taken away, is not missed. */
+/* A machine that is down for maintenance or an operation, or that an autoscaler has taken away, is not missed. */
 static void machine_list(struct buf *list, const struct view *view, const struct agent *agent) {
-    if (agent_given_up(agent) || agent->down || agent->ephemeral) return;
+    if (agent_given_up(agent) || agent->down || agent->held || agent->ephemeral) return;
     if (agent->status == AGENT_ACTIVE && !agent->silent && !view_agent_silent(view, agent->number)) return;
     const char *text = agent_stall_text(soft_agent(view->soft, agent->number)->stall);
     if (agent->shutdown_wall_ms) text = "its host has shut down";

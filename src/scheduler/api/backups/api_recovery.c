@@ -188,6 +188,11 @@ void serve_get_recovery_plan(struct call *call) {
 static bool absence_require(const struct call *call, const struct agent *agent) {
     struct agents *agents = call->parts->agents;
     const struct drill *drill = state_drill_cutting(call->lead->state, agent->number, leader_cluster_ms(call->lead));
+    if (agent->held) {
+        call_reply_format(call, 409, "An operation is working on %.64s, so it is not lost: see conclave operation show",
+                          agent->hostname);
+        return false;
+    }
     if (drill) {
         call_reply_format(call, 409,
                           "%.64s is cut off by drill %" PRIu64 ", so it is not lost: wait with conclave drill show "

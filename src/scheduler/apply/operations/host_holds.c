@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/apply/operations/host_holds.h"
 
+#include "scheduler/apply/services/apply_services.h"
 #include "scheduler/state/operations/spare_hosts.h"
 #include "scheduler/state/volumes/volume_change.h"
 
@@ -21,6 +22,16 @@ enum outcome_code holds_check(struct apply *a, const struct cluster_op *op, cons
     return OUTCOME_OK;
 }
 
+/* Returns the deadline for AgentEvict, which is never 0. The copies first get their x-drain period. */
+static uint64_t copies_withdraw(struct apply *a, const struct agent *agent) {
+    uint64_t deadline_ms = time_add(a->state->cluster_ms, 1);
+    for (const struct task *t = agent_task_first(agent); t; t = agent_task_after(agent, t)) {
+        const uint64_t stop_ms = t->in_slot ? copy_withdraw(a, t) : 0;
+        if (stop_ms > deadline_ms) deadline_ms = stop_ms;
+    }
+    return deadline_ms;
+}
+
 static void agent_hold(struct apply *a, struct agent *agent, enum op_hold hold) {
     agent_touch(a->state, agent);
     agent->held = hold != HOLD_NONE;
@@ -33,8 +44,7 @@ static void agent_hold(struct apply *a, struct agent *agent, enum op_hold hold) 
             volumes_forget_failures(a->state, agent);
         }
         agent->keep_copies = false;
-        /* The leader proposes AgentEvict at this deadline. The time 0 would mean that there is none. */
-        if (hold == HOLD_STOPPED && !agent->evicted) agent->evict_ms = a->state->cluster_ms ? a->state->cluster_ms : 1;
+        if (hold == HOLD_STOPPED && !agent->evicted) agent->evict_ms = copies_withdraw(a, agent);
     }
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);
 }

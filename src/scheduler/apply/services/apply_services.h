@@ -185,4 +185,7 @@ void slot_paths_follow(struct apply *a, const struct slot *slot, const struct ta
 /* Gives the wanted version to each slot of a stopped service that has no copy. */
 void idle_slots_retarget(struct apply *a, const struct service *service);
 
+/* Takes a copy out of discovery. Returns the cluster time at which it is killed, or 0 for a task that is not one. */
+uint64_t copy_withdraw(struct apply *a, const struct task *copy);
+
 #endif

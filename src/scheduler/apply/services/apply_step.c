@@ -225,6 +225,17 @@ static bool slot_step_apply(struct apply *a, const struct service *service, cons
     return true;
 }
 
+uint64_t copy_withdraw(struct apply *a, const struct task *copy) {
+    const struct slot *found = state_slot_of_task(a->state, copy->number);
+    if (!found || task_state_terminal(copy->latest_state) || state_service(a->state, found->service)->job) return 0;
+    if (found->task != copy->number && found->old_task != copy->number) return 0;
+    struct slot *slot = slot_change(a->state, found->number);
+    const bool is_old = slot->old_task == copy->number;
+    slot_step_take(a, state_service(a->state, slot->service), slot, is_old ? STEP_withdraw : STEP_vacate);
+    slot_changed(a->state, slot);
+    return is_old ? slot->old_stop_ms : slot->stop_ms;
+}
+
 /* ---- a service ---- */
 
 static void service_grow(struct state *state, const struct service *service) {

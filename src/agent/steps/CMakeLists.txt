@@ -1,0 +1,1 @@
+conclave_directory(conclave_agent_steps LIBS conclave_agent_link conclave_host_step)
