@@ -2,5 +2,6 @@ conclave_fuzzer(fuzz_networks SOURCES fuzz_networks.c LIBS conclave_agent_networ
 conclave_fuzzer(fuzz_kernel_answers SOURCES fuzz_kernel_answers.c LIBS conclave_agent_network conclave_core)
 conclave_fuzzer(fuzz_storage_servers SOURCES fuzz_storage_servers.c LIBS conclave_agent_network conclave_core)
 conclave_fuzzer(fuzz_proxy_labels SOURCES fuzz_proxy_labels.c LIBS conclave_command_make conclave_scheduler)
+conclave_fuzzer(fuzz_host_step SOURCES fuzz_host_step.c LIBS conclave_host_step)
 conclave_fuzzer(fuzz_site_inputs SOURCES fuzz_site_inputs.c LIBS conclave_scheduler)
 conclave_fuzzer(fuzz_proxy_rule SOURCES fuzz_proxy_rule.c LIBS conclave_proxy)

@@ -12,3 +12,8 @@ endforeach()
 
 # Their masters run as the package starts them, with the default election timeout.
 set_tests_properties(operating setting_up drill_guide PROPERTIES LABELS "integration;timed")
+
+# One roll and one upgrade on two such hosts. `./dev containers upkeep` runs all steps.
+add_test(NAME upkeep COMMAND /usr/bin/python3 -B "${PROJECT_SOURCE_DIR}/tests/containers/upkeep.py" --short)
+set_tests_properties(upkeep PROPERTIES LABELS integration TIMEOUT 900 SKIP_RETURN_CODE 77 ENVIRONMENT
+  "CONCLAVE_BIN=$<TARGET_FILE:conclave>")

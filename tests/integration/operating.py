@@ -309,7 +309,7 @@ class Day:
         leader = wait_until("a leader", 20, self._status)["leader"]["id"]
         self._operator.masters = dict(sorted(self._operator.masters.items(), key=lambda one: one[1] == str(leader)))
         level = self._operator.words["LEVEL"] = self._status()["level"] + 1
-        self._under_load("Perform a rolling upgrade")
+        self._under_load("Upgrade by hand")
         equal(self._status()["level"], level, "the level")
         self._well(agents=3)
 
