@@ -62,7 +62,7 @@ Fault injection and fuzzing:
   ./dev campaign log-repair   damage the logs of stopped masters, and interrupt their repair (resumable; see --help)
   ./dev campaign backups      interrupt a backup, a prune and a restore at every step (resumable; see --help)
   ./dev campaign snapshots    check snapshots of databases under writes, on ext4 and XFS (resumable; see --help)
-  ./dev campaign sites PART   judge the proxy on every host from outside: renewals power changes scale
+  ./dev campaign sites PART   judge the proxy on every host from outside: renewals power changes scale upload
   ./dev campaign convert      convert clusters created by release 5b80e55 and compare every record
   ./dev fuzz [SECONDS]        build the fuzz targets and run each for SECONDS (default: 60)
   ./dev calls [ARG...]        send 1,000,000 generated calls to a cluster under ASan and UBSan (resumable)

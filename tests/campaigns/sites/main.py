@@ -10,10 +10,17 @@ import site_changes
 import site_power
 import site_renewals
 import site_scale
+import site_upload
 from claims import need_root
 from cluster_rig import cluster
 
-PARTS = {"renewals": site_renewals.run, "power": site_power.run, "changes": site_changes.run, "scale": site_scale.run}
+PARTS = {
+    "renewals": site_renewals.run,
+    "power": site_power.run,
+    "changes": site_changes.run,
+    "scale": site_scale.run,
+    "upload": site_upload.run,
+}
 
 
 def main() -> int:
