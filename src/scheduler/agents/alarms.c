@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
+#include "scheduler/agents/floating_peers.h"
 #include "scheduler/agents/image_limits.h"
 #include "scheduler/agents/private.h"
 
@@ -37,5 +38,6 @@ void agents_alarms(struct agents *a, struct alarms *ret) {
     agents_identity_alarms(a, census, ret);
     agents_networks_alarms(a, census, ret);
     floating_ips_alarms(&census->floating_ips, a->lead->state, clock_mono_ms(), ret);
+    if (census->floating_ips.count) floating_peers_alarms(a->lead->state, ret);
     agents_condition_alarms(a, census, ret);
 }

@@ -142,7 +142,8 @@ static bool threatens_data(const char *code) {
 
 /* Their warnings reach the webhook too, because they precede an outage. */
 static bool is_of_sites(const char *code) {
-    return !strncmp(code, "SITE_", strlen("SITE_")) || !strcmp(code, "PROXY_NOT_RESPONDING");
+    return !strncmp(code, "SITE_", strlen("SITE_")) || !strcmp(code, "PROXY_NOT_RESPONDING") ||
+           !strcmp(code, "FLOATING_IP_PEERS_OUTDATED");
 }
 
 static void site_alerts_keep(struct buf *problems, const struct state *state) {

@@ -1,29 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/reader/survival/floating_address.h"
 
-#include <string.h>
-
-#include "scheduler/node/master_info.h"
-#include "services/spec/authority.h"
+#include "scheduler/state/services/floating_ip.h"
 
 #define VRRP_EVERY_HOST_MS 3000
 #define VRRP_MS            4000
 #define HOOK_MS            5000
-#define PEER_SEPARATORS    ", "
 
 enum { HOST_PEER = 1, HOST_PROXY = 2, HOST_ADDRESS_COPY = 4, HOST_CANDIDATE = 8 };
 
-static const char *variable_of(const Conclave__Services__Spec *spec, const char *name) {
-    for (size_t i = 0; i < spec->n_environment; i++)
-        if (!strcmp(spec->environment[i]->key, name)) return spec->environment[i]->value;
-    return "";
-}
-
-static const struct service *address_service(const struct state *state) {
-    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
-        const Conclave__Services__Spec *spec = state_version(state, s->version)->parsed;
-        if (spec_is_floating_ip(spec) && *variable_of(spec, "FLOATING_IP") && service_is_serving(state, s)) return s;
-    }
+static const struct service *address_service(const struct state *state, struct floating_ip_settings *ret) {
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));)
+        if (floating_ip_settings_read(state_version(state, s->version)->parsed, ret) && service_is_serving(state, s))
+            return s;
     return NULL;
 }
 
@@ -50,16 +39,13 @@ static size_t peers_mark(struct floating_address *f, const struct state *state, 
     size_t count = 0;
     bool names_agent = false;
     for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));) {
-        char host[256];
-        (void)address_split(a->http, host);
+        const uint32_t own = floating_ip_peer_of(a);
+        const char *rest = list;
         count = 0;
-        for (const char *peer = list; *(peer += strspn(peer, PEER_SEPARATORS)); count++) {
-            size_t len = strcspn(peer, PEER_SEPARATORS);
-            if (len == strlen(host) && !strncmp(peer, host, len)) {
-                host_mark(f, a->number, HOST_PEER);
-                names_agent = true;
-            }
-            peer += len;
+        for (uint32_t peer; (peer = floating_ip_peer_next(&rest)); count++) {
+            if (peer != own) continue;
+            host_mark(f, a->number, HOST_PEER);
+            names_agent = true;
         }
     }
     return names_agent ? count : 0;
@@ -85,19 +71,18 @@ static void hosts_count(struct floating_address *f, const struct view *view, uns
 void floating_address_init(struct floating_address *f, const struct view *view, const struct rooms *rooms,
                            struct entrances *entrances) {
     const struct state *state = view->state;
-    const struct service *service = address_service(state);
+    struct floating_ip_settings settings;
+    const struct service *service = address_service(state, &settings);
     *f = (struct floating_address){.rooms = rooms};
     slab_init(&f->hosts, sizeof(unsigned));
     if (!service) return;
-    const Conclave__Services__Spec *spec = state_version(state, service->version)->parsed;
     const struct entrance entrance = entrance_of(entrances, service, ENTRANCE_HTTP);
-    const bool uses_hook = !strcmp(variable_of(spec, "FLOATING_MODE"), "hook");
-    const bool every_host = !strcmp(variable_of(spec, "FLOATING_EVERY_HOST"), "true");
+    const bool uses_hook = settings.uses_hook, every_host = settings.every_host;
     if (!entrance.proxy) return;
     copies_mark(f, state, service, HOST_ADDRESS_COPY);
     copies_mark(f, state, entrance.proxy, HOST_PROXY);
     /* A hook for a single proxy follows it to any host. */
-    const size_t peers = uses_hook && !every_host ? 0 : peers_mark(f, state, variable_of(spec, "FLOATING_PEERS"));
+    const size_t peers = uses_hook && !every_host ? 0 : peers_mark(f, state, settings.peers);
     /* Only a global proxy stays where it is. Any other is replaced on a host that may then take the address. */
     const bool needs_proxy = entrance.port.local && state_version(state, entrance.proxy->version)->parsed->global;
     hosts_count(f, view, HOST_ADDRESS_COPY | (peers ? HOST_PEER : 0) | (needs_proxy ? HOST_PROXY : 0));
