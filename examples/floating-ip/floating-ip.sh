@@ -9,6 +9,7 @@ ready_file=${FLOATING_READY_FILE:-/run/floating-ip/ready}
 # keepalived cannot remove the address if it is killed. The address therefore gets a lifetime, which this script renews
 # every second, and after which the kernel removes it. Conclave never takes such an address for the host's own.
 lifetime_s=5
+handover_port=112
 every_host=false
 [[ ${FLOATING_EVERY_HOST:-} != true ]] || every_host=true
 
@@ -120,12 +121,17 @@ delivery_watch() {
 # ---- a proxy on every host ----
 
 # Keeps the file `serves` while this host has a working proxy, from the second successful check to the second failed
-# one. A timeout takes longer than a refusal, which gives an overloaded host more time.
+# one. A timeout takes longer than a refusal, which gives an overloaded host more time. A proxy that is about to stop
+# does not count, so the address leaves while it still accepts connections. The agent reports that with a file.
 proxy_watch() {
     local now before=false
     while :; do
         now=false
-        if proxy_accepts "$host_address" 1; then now=true; fi
+        if [[ -e ${MESOS_SANDBOX:-$run}/floating-ip.drain ]]; then
+            handover_announce
+        elif proxy_accepts "$host_address" 1; then
+            now=true
+        fi
         if $now && $before; then
             : >"$run/serves"
         elif ! $now && ! $before && [[ -e $run/serves ]]; then
@@ -143,14 +149,23 @@ peer_serves() {
     [[ $found ]]
 }
 
+# Prints a number from 0 to 40, which spreads the peers evenly in the order of their addresses.
+seniority_print() {
+    local LC_ALL=C peer lower=0
+    for peer in "${peers[@]}"; do [[ $peer > $vrrp_address ]] || ((++lower)); done
+    echo $((${#peers[@]} ? 40 * lower / ${#peers[@]} : ${host_address##*.} % 41))
+}
+
 # Writes what keepalived adds to its priority. The holder's bonus prevents a returning host from taking the address.
 # After a partition, both sides have a holder, and the one that has reached a majority keeps the address.
+# Backups differ in priority, or they would all take the address at once, and most would lose their first connections.
 # A holder without a proxy resigns (-254), because the others would otherwise wait for three advertisements.
 priority_update() {
     local bonus=0
     if [[ -e $run/serves ]]; then
-        bonus=100
-        if [[ -e $run/holds && -e $run/majority ]]; then bonus=110; fi
+        bonus=$((100 + ${seniority:=$(seniority_print)}))
+        if [[ -e $run/holds ]]; then bonus=145; fi
+        if [[ -e $run/holds && -e $run/majority ]]; then bonus=150; fi
     elif [[ -e $run/holds ]] && ! proxy_accepts "$host_address" && peer_serves; then
         bonus=-254
     fi
@@ -161,6 +176,62 @@ priority_update() {
 majority_watch() {
     while sleep 1; do
         if [[ -e $run/holds ]] && reaches_majority; then : >"$run/majority"; else rm -f "$run/majority"; fi
+    done
+}
+
+# ---- planned moves ----
+#
+# A holder that is about to give up the address says so in a broadcast. For the next 30 seconds, the new holder passes
+# it the TCP packets of connections that it does not know. The previous holder needs neither the address nor this script
+# to serve them, because its kernel still translates their packets for the proxy. A failed host announces nothing, so
+# its connections are reset at once. Clouds drop packets with an address that they have moved, so a hook disables this.
+
+hands_over() { $every_host && [[ $FLOATING_MODE == vrrp && -z $FLOATING_HOOK ]]; }
+
+# address_hex FORMAT: prints each byte of the floating address.
+address_hex() {
+    local octets
+    IFS=. read -ra octets <<<"$FLOATING_IP"
+    # shellcheck disable=SC2059 # The format is the argument.
+    printf "$1" "${octets[@]}"
+}
+
+# The announcement contains the address. It comes from a privileged port, so a tenant cannot send it.
+# A packet that the previous holder does not know either comes back with a TTL of 2, and then gets its reset.
+handover_rules_print() {
+    cat <<RULES
+table ip floating_ip_$(address_hex %02x) {
+    flags owner
+    map previous { type iface_index : ipv4_addr; flags dynamic, timeout; timeout 30s; size 64; }
+    chain note { delete @previous { iif : ip saddr }; update @previous { iif : ip saddr }; }
+    chain pass { ip ttl set 4; dup to iif map @previous device "$interface"; drop; }
+    chain unknown { iif @previous ip ttl > 2 fib daddr type local goto pass; }
+    chain handover {
+        type filter hook prerouting priority -150
+        iifname != "$interface" accept
+        ip daddr 255.255.255.255 ip saddr != $host_address udp sport $handover_port @th,64,32 0x$(address_hex %02x) goto note
+        ip daddr $FLOATING_IP tcp flags & syn == 0 ct state new,invalid goto unknown
+    }
+}
+RULES
+}
+
+# The table belongs to the nft process, which ends with this script, so not even a kill leaves it behind.
+handover_listen() {
+    hands_over || return 0
+    if handover_rules_print >"$run/handover.nft" && nft --check --file "$run/handover.nft"; then
+        exec {nft_input}> >(HOME=$run exec nft --interactive >/dev/null)
+        echo "include \"$run/handover.nft\"" >&"$nft_input"
+    else
+        echo "floating-ip: cannot add the nftables rules, so a move to this host will reset open connections" >&2
+    fi
+}
+
+handover_announce() {
+    local target=UDP4-DATAGRAM:255.255.255.255:$handover_port,broadcast,so-bindtodevice=$interface
+    hands_over && [[ -e $run/holds ]] || return 0
+    for _ in 1 2; do
+        printf %b "$(address_hex '\\x%02x')" | socat -u - "$target,bind=$host_address:$handover_port,reuseaddr" || true
     done
 }
 
@@ -231,12 +302,13 @@ keepalived_run() {
         job_start proxy_watch
         job_start majority_watch
     fi
+    handover_listen
     mkfifo "$run/states"
     exec {states}<>"$run/states"
     keepalived --dont-fork --log-console --no-syslog --vrrp --use-file "$run/keepalived.conf" \
         --pid "$run/keepalived.pid" --vrrp_pid "$run/vrrp.pid" &
     keepalived=$!
-    trap 'kill "$keepalived"' TERM INT
+    trap 'handover_announce; kill "$keepalived"' TERM INT
     while kill -0 "$keepalived" 2>/dev/null; do
         if read -r -t 1 -u "$states" _ _ state _; then
             ready_report

@@ -287,6 +287,8 @@ static void address_check(struct agent_process *a) {
     }
     if (floating_ips_refresh(&a->profile.floating_ips, engine_tasks(a->engine), a->store.work_fd))
         uplink_condition(a->uplink);
+    if (a->profile.floating_ips.count)
+        floating_ips_tell_drain(engine_tasks(a->engine), a->store.work_fd, fabric_proxy_drains(a->fabric));
     if (a->notify.fd >= 0 && detected_address_outdated(&a->config.address, clock_mono_ms())) agent_stop(a, 1);
 }
 

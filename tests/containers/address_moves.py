@@ -34,7 +34,7 @@ services:
     stop_signal: SIGKILL
     x-all-networks: true
     x-proxy: routes
-    deploy: {mode: global, update_config: {monitor: 0s}}
+    deploy: {mode: global, update_config: {order: start-first, monitor: 0s}}
 """
 
 
@@ -164,6 +164,19 @@ def test_drain(site):
     successor = site.serving_host()
     site.hosts.cli("agent", "undrain", holder.name)
     assert site.settled() is successor
+    assert not load.failures
+
+
+def test_proxy_removal(site):
+    """The address's own copy keeps running, and leaves because the agent reports the drain."""
+    holder = site.settled()
+    elsewhere = f"mode: global, placement: {{constraints: [node.hostname != {holder.name}]}}"
+    with Load([site.address]) as load:
+        site.hosts.up("proxy", PROXY.replace("mode: global", elsewhere))
+        wait_until("the proxy stops", PATIENCE, lambda: not site.has_proxy(holder), 0.2)
+        load.goes_on()
+    site.hosts.up("proxy", PROXY)
+    site.settled()
     assert not load.failures
 
 

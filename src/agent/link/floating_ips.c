@@ -10,6 +10,11 @@
 #include "net/own_address.h"
 
 #define PROBLEM_FILE "floating-ip.problem"
+#define DRAIN_FILE   "floating-ip.drain"
+
+static bool is_running_copy(const struct instance *task) {
+    return task->floating_ip && task->path && task->workload.state == WORKLOAD_RUNNING;
+}
 
 /* The task controls its sandbox, so the file may be a pipe, or a link to a file that the task cannot read. */
 static void problem_read(const struct instance *task, int work_fd, struct host_floating_ip *ret) {
@@ -36,7 +41,7 @@ bool floating_ips_refresh(struct host_floating_ips *ips, const struct task_table
     struct host_floating_ips now = {0};
     bool changed = false;
     for (const struct instance *task = NULL; (task = task_table_next(tasks, task));) {
-        if (!task->floating_ip || !task->path || task->workload.state != WORKLOAD_RUNNING) continue;
+        if (!is_running_copy(task)) continue;
         if (now.count == HOST_FLOATING_IPS_MAX || is_listed(&now, task->floating_ip)) continue;
         const struct host_floating_ip *old = &ips->items[now.count];
         struct host_floating_ip *ip = &now.items[now.count++];
@@ -48,4 +53,18 @@ bool floating_ips_refresh(struct host_floating_ips *ips, const struct task_table
     changed |= now.count != ips->count;
     *ips = now;
     return changed;
+}
+
+/* A link that the task has put in the file's place cannot make this change another file. */
+void floating_ips_tell_drain(const struct task_table *tasks, int work_fd, bool proxy_drains) {
+    char sandbox[TASK_PATH_MAX], path[TASK_PATH_MAX + sizeof DRAIN_FILE];
+    for (const struct instance *task = NULL; (task = task_table_next(tasks, task));) {
+        if (!is_running_copy(task)) continue;
+        task_dir_sandbox(task->path, task->key.task_id, sandbox);
+        (void)snprintf(path, sizeof path, "%s/" DRAIN_FILE, sandbox);
+        if (proxy_drains)
+            (void)mknodat(work_fd, path, S_IFREG | 0644, 0);
+        else if (faccessat(work_fd, path, F_OK, 0) == 0)
+            (void)unlinkat(work_fd, path, 0);
+    }
 }

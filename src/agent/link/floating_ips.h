@@ -19,5 +19,7 @@ struct host_floating_ips {
 
 /* Returns whether anything has changed. */
 bool floating_ips_refresh(struct host_floating_ips *ips, const struct task_table *tasks, int work_fd);
+/* Keeps a file in each copy's sandbox while this host's proxy drains, so that the address leaves before it stops. */
+void floating_ips_tell_drain(const struct task_table *tasks, int work_fd, bool proxy_drains);
 
 #endif

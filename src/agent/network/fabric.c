@@ -414,6 +414,22 @@ void fabric_task_ended(struct instance *task) {
 
 /* ---- life ---- */
 
+/* Only a draining proxy is in a local route without being among its service's serving copies (networks/draft.c). */
+bool fabric_proxy_drains(const struct fabric *f) {
+    const struct held_network *public = topology_network(&f->topology, NETWORK_PUBLIC);
+    for (size_t i = 0; public && i < public->view.service_count; i++) {
+        const Conclave__Networks__Service *s = public->view.services[i]->parsed;
+        for (size_t k = 0; k < s->n_local_routes; k++) {
+            const Conclave__Networks__Route *route = s->local_routes[k];
+            for (size_t n = 0; n < route->n_serving; n++) {
+                const struct local_copy *copy = topology_copy_at(&f->topology, route->serving[n]);
+                if (copy && copy->is_proxy && addresses_have(s->others, s->n_others, route->serving[n])) return true;
+            }
+        }
+    }
+    return false;
+}
+
 struct fabric_stats fabric_stats(const struct fabric *f) {
     struct fabric_stats ret = {.networks = f->topology.network_count,
                                .backends = f->rules.backends,

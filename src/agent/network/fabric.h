@@ -108,6 +108,8 @@ enum storage_rules_need fabric_task_storage_rules(const struct instance *task);
 
 const struct fabric_alarm *fabric_alarms(const struct fabric *f, size_t *ret_count);
 struct fabric_stats fabric_stats(const struct fabric *f);
+/* Whether a port of this host leads to a copy of the cluster's proxy that will stop, and has no successor here. */
+bool fabric_proxy_drains(const struct fabric *f);
 
 /* Removes the table and the interfaces of a work directory that no agent will use again. Returns false if some stay. */
 bool fabric_sweep(uv_loop_t *loop, int work_fd);

@@ -10,25 +10,14 @@ from collections.abc import Iterator, Sequence
 
 from cluster_rig import FLOATING, HOSTS, Record, Rig, failed, summary
 from images import tool
-from site_rig import PROXY, connect
+from site_rig import PROXY
+from site_upload import NAME as UPLOADS
+from site_upload import check_upload, upload
+from testbed.machine import Machine
 
-NAME, UPLOADS = "shop.test", "uploads.test"
-UPLOAD_S, CHUNK = 75, bytes(16384)
+NAME = "shop.test"
+UPLOAD_S, MOVE_UPLOAD_S = 75, 15
 KINDS = "h1", "h2", "fresh"
-
-
-def upload() -> str:
-    def chunks() -> Iterator[bytes]:
-        for _ in range(UPLOAD_S):
-            yield CHUNK
-            time.sleep(1)
-
-    try:
-        with contextlib.closing(connect(FLOATING, UPLOADS)) as connection:
-            connection.request("POST", "/upload", chunks(), {"Content-Length": str(UPLOAD_S * len(CHUNK))})
-            return connection.getresponse().read().decode()
-    except OSError as error:
-        return str(error)
 
 
 @contextlib.contextmanager
@@ -88,15 +77,58 @@ def proxy_update(bed: Rig) -> None:
     assert not old & {copy["task"] for copy in bed.copies(PROXY)}, "the update did not replace every proxy"
 
 
-def drains(bed: Rig) -> None:
-    """The drained host's own address is left out, because a drain also stops its proxy."""
+def other_hosts(host: Machine) -> list[str]:
+    """The host's own address is left out, because its proxy stops."""
+    return [one for one in (*HOSTS, FLOATING) if one != host.address]
+
+
+def drain(bed: Rig) -> None:
     holder = bed.holder()
-    for host in next(one for one in bed.hosts.machines if one is not holder), holder:
-        title = f"a drain of {'the holder' if host is bed.holder() else 'another host'}"
-        with step(bed, title, [one for one in (*HOSTS, FLOATING) if one != host.address]):
-            bed.cli("agent", "drain", host.name, "--wait")
-        bed.cli("agent", "undrain", host.name)
-        bed.await_copies(NAME, 3)
+    host = next(one for one in bed.hosts.machines if one is not holder)
+    with step(bed, "a drain of another host", other_hosts(host)):
+        bed.cli("agent", "drain", host.name, "--wait")
+    bed.cli("agent", "undrain", host.name)
+    bed.await_copies(NAME, 3)
+
+
+@contextlib.contextmanager
+def move(bed: Rig, title: str) -> Iterator[Machine]:
+    """Yields the holder. An upload to a copy on another host lasts until the holder's proxy has begun to stop."""
+    holder = bed.holder()
+    elsewhere = {"constraints": [f"node.hostname != {holder.name}"]}
+    bed.deploy("uploads", web=bed.service([UPLOADS], copies=1, placement=elsewhere))
+    await_tasks(bed, "uploads-web", 1)
+    with concurrent.futures.ThreadPoolExecutor() as pool, step(bed, title, other_hosts(holder)):
+        received = pool.submit(upload, FLOATING, MOVE_UPLOAD_S)
+        time.sleep(1)
+        yield holder
+    check_upload(bed, received.result(), MOVE_UPLOAD_S)
+    assert not holder.is_on or bed.holder() is not holder, "the address did not move"
+
+
+def moves(bed: Rig) -> None:
+    with move(bed, "a drain of the holder") as host:
+        bed.cli("agent", "drain", host.name, "--wait")
+    bed.cli("agent", "undrain", host.name)
+    bed.await_copies(NAME, 3)
+
+    with move(bed, "maintenance of the holder") as host:
+        bed.cli("maintenance", "add", host.name, "--for", "1h")
+        bed.cli("maintenance", "down", host.name, "--wait")
+    bed.cli("maintenance", "up", host.name)
+    host.heal()
+    bed.await_copies(NAME, 3)
+
+    with move(bed, "a shutdown of the holder") as host:
+        host.attempt("systemctl poweroff")
+        bed.until("the host is off", lambda: not host.is_on, pause=0.5)
+    host.power_cut()
+    host.power_on()
+    bed.await_copies(NAME, 3)
+
+    with move(bed, "a removal of the holder from --hosts") as host:
+        bed.cli("proxy", "up", "--hosts", ",".join(one.name for one in bed.hosts.machines if one is not host))
+        await_tasks(bed, PROXY, 2)
 
 
 def run(bed: Rig) -> None:
@@ -105,10 +137,10 @@ def run(bed: Rig) -> None:
     bed.deploy("uploads", web=bed.service([UPLOADS], copies=1))
     bed.await_sites([NAME, UPLOADS], [*HOSTS, FLOATING])
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        received = pool.submit(upload)
+        received = pool.submit(upload, FLOATING, UPLOAD_S)
         deployments(bed)
-    sent = UPLOAD_S * len(CHUNK)
-    bed.check(received.result() == str(sent), f"an upload of {sent} bytes in {UPLOAD_S} s: {received.result()} arrived")
+    check_upload(bed, received.result(), UPLOAD_S)
     proxy_update(bed)
-    drains(bed)
+    drain(bed)
+    moves(bed)
     bed.check_posts()
