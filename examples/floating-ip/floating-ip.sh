@@ -173,9 +173,12 @@ priority_update() {
     written_bonus=$bonus
 }
 
+# It takes two successes, so that a holder whose partition has just ended first receives the other one's advertisement.
 majority_watch() {
+    local successes=0
     while sleep 1; do
-        if [[ -e $run/holds ]] && reaches_majority; then : >"$run/majority"; else rm -f "$run/majority"; fi
+        if [[ -e $run/holds ]] && reaches_majority; then ((++successes)); else successes=0; fi
+        if ((successes >= 2)); then : >"$run/majority"; else rm -f "$run/majority"; fi
     done
 }
 
