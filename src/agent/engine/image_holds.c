@@ -2,64 +2,139 @@
 #include "agent/engine/image_holds.h"
 
 #include <dirent.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "agent/common/cache_files.h"
 #include "agent/common/preparer.h"
 
-#define LIST_BYTES (1u << 20)
+#define LIST_BYTES     (1u << 20)
+#define SHORT_LIFE_S   20
+#define REPLACEMENT_MS 60000
+#define RESTART_MS     600000   /* after a crash, or after the machine has room again */
+#define RESTART_MAX_MS 86400000 /* because the agent does not learn that a service was removed */
 
-struct hold {
+struct entry {
     struct flock range;
-    uint64_t until_ms;
+    bool is_used, was_used; /* at the last scan, and at the one before */
+    uint64_t unused_ms;     /* since when it has no user */
+    uint64_t crashed_ms;    /* 0: it is not held for a crashed copy */
+    uint64_t until_ms;      /* 0: it is not held */
 };
 
-/* F_OFD_GETLK ignores the locks of its own descriptor, so a hold does not renew itself. */
-static void entry_hold(struct image_holds *h, const char *name, uint64_t until_ms) {
-    struct flock user = cache_lock_range(name, F_WRLCK);
-    struct hold hold = {cache_lock_range(name, F_RDLCK), until_ms}, *all = (void *)h->list.data;
-    if (fcntl(h->locks_fd, F_OFD_GETLK, &user) != 0 || user.l_type != F_RDLCK) return;
-    if (fcntl(h->locks_fd, F_OFD_SETLK, &hold.range) != 0) return;
-    for (size_t i = 0; i < h->list.len / sizeof hold; i++) {
-        if (all[i].range.l_start != hold.range.l_start) continue;
-        all[i].until_ms = until_ms;
-        return;
-    }
-    (void)buf_append(&h->list, &hold, sizeof hold); /* An unlisted lock ends with the last hold. */
+static struct entry *entries_begin(const struct image_holds *h) {
+    return (void *)h->list.data;
 }
 
-void image_holds_renew(struct image_holds *h, int work_fd, uint64_t until_ms) {
+static size_t entry_count(const struct image_holds *h) {
+    return h->list.len / sizeof(struct entry);
+}
+
+static void entry_hold(const struct image_holds *h, struct entry *e, uint64_t until_ms) {
+    e->range.l_type = F_RDLCK;
+    if (fcntl(h->locks_fd, F_OFD_SETLK, &e->range) == 0) e->until_ms = MAX(e->until_ms, until_ms);
+}
+
+static void entry_release(const struct image_holds *h, struct entry *e) {
+    e->range.l_type = F_UNLCK;
+    (void)fcntl(h->locks_fd, F_OFD_SETLK, &e->range);
+    e->until_ms = e->crashed_ms = 0;
+}
+
+/* A task touches its entries when it starts. That finds those of a copy which has crashed before a scan saw it. */
+static bool was_just_taken(int dir_fd, const char *name) {
+    struct stat st;
+    return *name != '.' && fstatat(dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(st.st_mode) &&
+           st.st_mtime + SHORT_LIFE_S > time(NULL);
+}
+
+/* Returns NULL if the list is full. */
+static struct entry *entry_list(struct image_holds *h, const char *name) {
+    const struct entry fresh = {.range = cache_lock_range(name, F_RDLCK)};
+    for (size_t i = 0; i < entry_count(h); i++)
+        if (entries_begin(h)[i].range.l_start == fresh.range.l_start) return &entries_begin(h)[i];
+    return buf_append(&h->list, &fresh, sizeof fresh) ? NULL : &entries_begin(h)[entry_count(h) - 1];
+}
+
+/* F_OFD_GETLK ignores the locks of its own descriptor, so a hold does not count as a use. */
+static void use_note(struct image_holds *h, int dir_fd, const char *name, bool has_crash) {
+    struct flock user = cache_lock_range(name, F_WRLCK);
+    if (fcntl(h->locks_fd, F_OFD_GETLK, &user) != 0) return;
+    const bool is_used = user.l_type == F_RDLCK;
+    struct entry *e = is_used || (has_crash && was_just_taken(dir_fd, name)) ? entry_list(h, name) : NULL;
+    if (!e) return;
+    e->is_used = is_used;
+    e->was_used = true;
+}
+
+static void uses_note(struct image_holds *h, int work_fd, bool has_crash) {
+    int fd = openat(work_fd, CACHE_DIRECTORY "/images", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *dir = fd < 0 ? NULL : fdopendir(fd);
+    if (!dir && fd >= 0) (void)close(fd);
+    if (!dir) return;
+    for (size_t i = 0; i < entry_count(h); i++)
+        entries_begin(h)[i].is_used = false;
+    for (const struct dirent *entry; (entry = readdir(dir));)
+        use_note(h, fd, entry->d_name, has_crash);
+    (void)closedir(dir);
+}
+
+/* Returns whether the entry must stay listed. */
+static bool entry_judge(const struct image_holds *h, struct entry *e, struct image_needs needs, uint64_t now_ms) {
+    if (e->was_used && !e->is_used) e->unused_ms = now_ms;
+    e->was_used = e->is_used;
+    if (e->is_used) {
+        if (e->crashed_ms) entry_release(h, e);
+        if (needs.of_copies) entry_hold(h, e, now_ms + REPLACEMENT_MS);
+        return true;
+    }
+    const bool is_recent = now_ms < e->unused_ms + IMAGE_CRASH_WINDOW_MS;
+    if (needs.has_crash && is_recent) {
+        e->crashed_ms = now_ms;
+        entry_hold(h, e, now_ms + RESTART_MS);
+    }
+    return is_recent || e->until_ms;
+}
+
+void image_holds_scan(struct image_holds *h, int work_fd, struct image_needs needs, uint64_t now_ms) {
+    size_t kept = 0;
     if (!h->is_open) {
         h->locks_fd = openat(work_fd, CACHE_DIRECTORY "/" CACHE_LOCKS, O_RDONLY | O_CLOEXEC);
         if (h->locks_fd < 0) return;
         h->is_open = true;
         buf_init(&h->list, LIST_BYTES);
     }
-    int fd = openat(work_fd, CACHE_DIRECTORY "/images", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-    if (!dir && fd >= 0) (void)close(fd);
-    if (!dir) return;
-    for (const struct dirent *entry; (entry = readdir(dir));)
-        entry_hold(h, entry->d_name, until_ms);
-    (void)closedir(dir);
+    uses_note(h, work_fd, needs.has_crash);
+    for (size_t i = 0; i < entry_count(h); i++)
+        if (entry_judge(h, &entries_begin(h)[i], needs, now_ms)) entries_begin(h)[kept++] = entries_begin(h)[i];
+    h->list.len = kept * sizeof(struct entry);
+    if (!kept) image_holds_done(h);
 }
 
-bool image_holds_expire(struct image_holds *h, uint64_t now_ms) {
-    struct hold *all = (void *)h->list.data;
-    size_t count = h->list.len / sizeof *all, kept = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (now_ms < all[i].until_ms) {
-            all[kept++] = all[i];
-            continue;
-        }
-        all[i].range.l_type = F_UNLCK;
-        (void)fcntl(h->locks_fd, F_OFD_SETLK, &all[i].range);
+bool image_holds_expire(struct image_holds *h, bool is_full, uint64_t now_ms) {
+    bool has_ended = false;
+    for (size_t i = 0; i < entry_count(h); i++) {
+        struct entry *e = &entries_begin(h)[i];
+        if (!e->until_ms) continue;
+        if (is_full && e->crashed_ms) e->until_ms = MIN(now_ms + RESTART_MS, e->crashed_ms + RESTART_MAX_MS);
+        if (now_ms < e->until_ms) continue;
+        entry_release(h, e);
+        has_ended = true;
     }
-    h->list.len = kept * sizeof *all;
-    if (h->is_open && !kept) {
-        (void)close(h->locks_fd);
-        buf_done(&h->list);
-        *h = (struct image_holds){0};
-    }
-    return kept < count;
+    return has_ended;
+}
+
+bool image_holds_release(struct image_holds *h) {
+    for (size_t i = 0; i < entry_count(h); i++)
+        entries_begin(h)[i].unused_ms = 0; /* or the next scan would hold it again */
+    return image_holds_expire(h, false, UINT64_MAX);
+}
+
+void image_holds_done(struct image_holds *h) {
+    if (!h->is_open) return;
+    (void)close(h->locks_fd);
+    buf_done(&h->list);
+    *h = (struct image_holds){0};
 }

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Keeps cached images locked for a while after their last task has ended. On a full machine, a copy stops before its
- * replacement starts. Its image must survive that gap, because the source may be unavailable. Locks need no disk space.
- * Only one thread may use the holds at a time. */
+ * Keeps cached images locked after their last task has ended, if a copy is about to need them again. The source may be
+ * unavailable, and a tight disk may have no space to unpack them once more. There are two cases:
+ *
+ *   - On a full machine, a copy stops before its replacement starts.
+ *   - A copy has crashed. It restarts after a delay, and on a full machine only when that has room again.
+ *
+ * Tasks do not record their entries of the cache, so a crashed copy's entries are those that fell out of use at about
+ * that time. Locks need no disk space. Only one thread may use the holds at a time. All times are monotonic. */
 #ifndef CONCLAVE_AGENT_ENGINE_IMAGE_HOLDS_H
 #define CONCLAVE_AGENT_ENGINE_IMAGE_HOLDS_H
 
@@ -10,15 +15,25 @@
 
 #include "base/buf.h"
 
-struct image_holds { /* private; all zero if nothing is held */
+#define IMAGE_CRASH_WINDOW_MS 10000 /* "about that time" */
+
+struct image_holds { /* private; begins as all zeros */
     bool is_open;
     int locks_fd;
     struct buf list;
 };
 
-/* Holds every entry of the image cache that is in use now, until the monotonic time `until_ms`. */
-void image_holds_renew(struct image_holds *h, int work_fd, uint64_t until_ms);
-/* Returns whether a hold has ended. UINT64_MAX ends all of them and frees their resources. */
-bool image_holds_expire(struct image_holds *h, uint64_t now_ms);
+struct image_needs {
+    bool is_full;   /* the machine starts no tasks */
+    bool of_copies; /* running copies may have to stop before their replacements start */
+    bool has_crash; /* a copy has crashed since shortly before the last scan */
+};
+
+/* Notes which entries of the image cache are in use, and holds those that are needed. */
+void image_holds_scan(struct image_holds *h, int work_fd, struct image_needs needs, uint64_t now_ms);
+/* These two return whether a hold has ended. */
+bool image_holds_expire(struct image_holds *h, bool is_full, uint64_t now_ms);
+bool image_holds_release(struct image_holds *h);
+void image_holds_done(struct image_holds *h);
 
 #endif

@@ -54,9 +54,11 @@ struct reclaim {
     bool measured; /* for the current step */
     bool changed;  /* a task has ended, or data was deleted, since the last measurement */
     uint64_t measured_ms, ended_ms;
-    uint64_t last_free; /* at the last step */
-    bool was_low;       /* likewise */
-    bool filling;       /* the free space is falling toward the reserve */
+    uint64_t crashed_ms;  /* when a copy with an image was last seen to have crashed; or 0 */
+    uint64_t running_sum; /* changes with the running copies that have images */
+    uint64_t last_free;   /* at the last step */
+    bool was_low;         /* likewise */
+    bool filling;         /* the free space is falling toward the reserve */
 
     uint64_t sampled_ms, sampled_free;
     uint64_t expected_bytes;      /* to be written within LOOKAHEAD_MS, at the rate between the last two samples */
@@ -128,6 +130,28 @@ static bool needs_image_holds(const struct reclaim *r, const struct step *s) {
     for (const struct instance *task = NULL; (task = task_table_next(r->tasks, task));)
         if (task->copy && task->has_image) return true;
     return false;
+}
+
+/* A copy that was evicted for filling the disk moves to another machine. */
+static bool has_crashed(const struct instance *task) {
+    const struct workload *w = &task->workload;
+    return task->copy && task->has_image && w->state == WORKLOAD_ENDED &&
+           (w->kill == KILL_NONE || w->kill == KILL_HEALTH) && (task->restartable || task->lease_ms);
+}
+
+/* A measurement must see a copy's image in use, or it could not hold that image after a crash. */
+static void image_holds_follow(struct reclaim *r, const struct step *s) {
+    uint64_t sum = 0;
+    for (const struct instance *task = NULL; (task = task_table_next(r->tasks, task));) {
+        if (has_crashed(task)) r->crashed_ms = s->now_ms;
+        if (task->copy && task->has_image && task->workload.state == WORKLOAD_RUNNING) sum += task->workload.up_ms + 1;
+    }
+    const struct image_needs needs = {.is_full = is_full(r, s) || room_full(r->room),
+                                      .of_copies = needs_image_holds(r, s),
+                                      .has_crash =
+                                          r->crashed_ms && r->measured_ms < r->crashed_ms + IMAGE_CRASH_WINDOW_MS};
+    r->changed |= reclaimable_hold_images(r->data, needs) || sum != r->running_sum;
+    r->running_sum = sum;
 }
 
 /* Once the disk is no longer full, the holds yield to work that would otherwise fail, such as a new version's pull. */
@@ -399,7 +423,7 @@ static void observe(struct reclaim *r, struct step *s) {
         (void)close(r->exhausted_fd);
         r->exhausted_fd = -1;
     }
-    r->changed |= reclaimable_hold_images(r->data, needs_image_holds(r, s));
+    image_holds_follow(r, s);
     requests_read(r, s);
     pressure_observe(r, s);
 }
@@ -500,6 +524,7 @@ void reclaim_task_ended(struct reclaim *r, const struct instance *task) {
     uint64_t requested = r->promised ? resources_limits(&task->resources).disk_bytes : 0;
     r->promised -= MIN(r->promised, requested);
     r->ended_ms = clock_mono_ms();
+    if (has_crashed(task)) r->crashed_ms = r->ended_ms;
     r->changed = true;
     if (task->workload.kill == KILL_DISK && disk_eviction_is_candidate(task)) {
         r->evicted_ended = true;

@@ -15,7 +15,6 @@
 #include "agent/common/crash_point.h"
 #include "agent/common/disk_usage.h"
 #include "agent/common/preparer.h"
-#include "agent/engine/image_holds.h"
 #include "agent/host/shim_image.h"
 #include "base/array.h"
 #include "agent/lifecycle/local_restart.h"
@@ -25,7 +24,6 @@
 #include "base/text_file.h"
 
 #define RECENT_S        600
-#define IMAGE_HOLD_MS   60000
 #define LARGE_BYTES     (1u << 20)
 #define LARGE_INODES    100
 #define SHRINK_BYTES    (4u << 20) /* at least, so that small files do not take a process each */
@@ -53,27 +51,27 @@ struct reclaimable {
     bool measuring; /* while true, the worker thread owns the fields below */
     struct measured_sandbox *sandboxes;
     size_t sandbox_count;
-    bool holds_images;
+    struct image_needs needs;
     struct image_holds holds;
     uint64_t idle_bytes, recent_bytes; /* of the cache entries that nobody has locked */
 };
 
 static void free_if_closed(struct reclaimable *r) {
     if (!r->closing || r->shrinking || r->measuring) return;
-    (void)reclaimable_release_images(r);
+    image_holds_done(&r->holds);
     free(r);
 }
 
-bool reclaimable_hold_images(struct reclaimable *r, bool hold) {
+bool reclaimable_hold_images(struct reclaimable *r, struct image_needs needs) {
     CHECK(!r->measuring);
-    bool begins = hold && !r->holds_images;
-    r->holds_images = hold;
-    return image_holds_expire(&r->holds, clock_mono_ms()) || begins;
+    bool begins = needs.of_copies && !r->needs.of_copies;
+    r->needs = needs;
+    return image_holds_expire(&r->holds, needs.is_full, clock_mono_ms()) || begins;
 }
 
 bool reclaimable_release_images(struct reclaimable *r) {
     CHECK(!r->measuring);
-    return image_holds_expire(&r->holds, UINT64_MAX);
+    return image_holds_release(&r->holds);
 }
 
 /* ---- measuring ---- */
@@ -124,7 +122,7 @@ static void cache_measure(struct reclaimable *r, int locks_fd, const char *name)
 static void on_measure(uv_work_t *work) {
     static const char *const names[] = {CACHE_NAMES};
     struct reclaimable *r = work->data;
-    if (r->holds_images) image_holds_renew(&r->holds, r->work_fd, clock_mono_ms() + IMAGE_HOLD_MS);
+    image_holds_scan(&r->holds, r->work_fd, r->needs, clock_mono_ms());
     for (size_t i = 0; i < r->sandbox_count && is_open(r); i++)
         r->sandboxes[i].size = tree_measure(r, r->work_fd, r->sandboxes[i].path);
     r->idle_bytes = r->recent_bytes = 0;

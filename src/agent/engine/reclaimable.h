@@ -14,6 +14,7 @@
 
 #include <uv.h>
 
+#include "agent/engine/image_holds.h"
 #include "agent/engine/retention.h"
 #include "agent/store/store.h"
 #include "agent/volumes/point_eviction.h"
@@ -53,9 +54,9 @@ void reclaimable_close(struct reclaimable *r);
 bool reclaimable_is_busy(const struct reclaimable *r);
 /* Starts a measurement. Unless it is `complete`, it skips the sandboxes of successful batch tasks. */
 void reclaimable_measure(struct reclaimable *r, bool complete);
-/* Sets whether measurements also hold the images that are in use (image_holds.h), and ends expired holds. Returns
+/* Sets which images the next measurements hold (image_holds.h), and ends expired holds. Returns
  * whether a new measurement is due. This and the next function must not be called while busy. */
-bool reclaimable_hold_images(struct reclaimable *r, bool hold);
+bool reclaimable_hold_images(struct reclaimable *r, struct image_needs needs);
 /* Ends all holds, and returns whether there were any. */
 bool reclaimable_release_images(struct reclaimable *r);
 /* Updates store->reclaimable_bytes for the current restore points, which need no measurement. */

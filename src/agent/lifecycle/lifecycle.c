@@ -499,6 +499,7 @@ int lifecycle_open(const struct lifecycle_options *options, struct lifecycle **r
     l->networks = network_release_new(options->loop, options->store, end_take, l);
     const struct local_restarts_options restarts = {.loop = options->loop,
                                                     .store = options->store,
+                                                    .room = host_watch_room(options->host),
                                                     .spawn = respawn,
                                                     .on_exit = exit_take,
                                                     .on_reportable = on_health_changed,

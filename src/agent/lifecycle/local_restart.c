@@ -22,10 +22,11 @@
 #include "base/clock.h"
 #include "base/log.h"
 
-#define ASK_AGAIN_MS   5000
-#define ASKS_PER_TICK  64
-#define SETUP_LIMIT_MS 10000 /* for which a restart may still be in setup after a leader has returned */
-#define NEVER          UINT64_MAX
+#define ASK_AGAIN_MS       5000
+#define ASKS_PER_TICK      64
+#define SETUP_LIMIT_MS     10000 /* for which a restart may still be in setup after a leader has returned */
+#define FULL_DISK_FAILURES 4     /* in a row, after which a proxy is no longer restarted on a full disk */
+#define NEVER              UINT64_MAX
 
 struct local_restarts {
     struct local_restarts_options options;
@@ -51,6 +52,7 @@ struct local_restart {
     struct exit_record end;
     uint64_t held_ms, due_ms;
     uint32_t failures_after;
+    uint64_t restarted_ms;
 };
 
 static bool is_held(const struct local_restart *c) {
@@ -114,6 +116,11 @@ static const char *obstacle_of(const struct local_restart *c, const struct exit_
     return NULL;
 }
 
+static bool restarts_despite_leader(const struct local_restart *c) {
+    return c->owner->options.room->lacks[ROOM_DISK] && fabric_task_has_all_networks(c->task) &&
+           c->end.kind != EXIT_NOT_RUN && c->failures_after <= FULL_DISK_FAILURES;
+}
+
 static void on_timer(uv_timer_t *timer);
 
 static void decide_in(struct local_restarts *r, uint64_t ms) {
@@ -152,12 +159,18 @@ static void exit_report(struct local_restart *c) {
     o->on_exit(o->ctx, c->task, &end);
 }
 
-static void exits_report(struct local_restarts *r, uint64_t until_ms) {
-    while (!queue_empty(&r->held)) {
-        struct local_restart *oldest = QUEUE_ENTRY(r->held.next, struct local_restart, in_held);
-        if (oldest->held_ms > until_ms) return;
-        exit_report(oldest);
+/* Returns the oldest held exit that a leader should get, or NULL. */
+static struct local_restart *reportable_find(struct local_restarts *r) {
+    for (struct queue *q = r->held.next; q != &r->held; q = q->next) {
+        struct local_restart *c = QUEUE_ENTRY(q, struct local_restart, in_held);
+        if (!restarts_despite_leader(c)) return c;
     }
+    return NULL;
+}
+
+static void exits_report(struct local_restarts *r, uint64_t until_ms) {
+    for (struct local_restart *oldest; (oldest = reportable_find(r)) && oldest->held_ms <= until_ms;)
+        exit_report(oldest);
 }
 
 bool local_restart_cancel(struct instance *task) {
@@ -176,9 +189,10 @@ static void restart_log(const struct local_restart *c) {
     if (c->end.kind == EXIT_NOT_RUN)
         log_event(LOG_WARN, "local_restart_repeated", "task=%s the last start failed: %s", id, c->end.text);
     else
-        log_event(LOG_WARN, "local_restart", "task=%s failures=%" PRIu32 " %s=%d no leader is reachable%s%s", id,
-                  c->record.failures, c->end.kind == EXIT_SIGNAL ? "signal" : "status", c->end.code,
-                  *c->end.text ? "; " : "", c->end.text);
+        log_event(LOG_WARN, "local_restart", "task=%s failures=%" PRIu32 " %s=%d %s%s%s", id, c->record.failures,
+                  c->end.kind == EXIT_SIGNAL ? "signal" : "status", c->end.code,
+                  c->owner->request ? "the disk is full" : "no leader is reachable", *c->end.text ? "; " : "",
+                  c->end.text);
 }
 
 static void restart(struct local_restart *c) {
@@ -189,6 +203,7 @@ static void restart(struct local_restart *c) {
     queue_remove(&c->in_held);
     c->record.failures = c->failures_after;
     c->record.unreported += c->end.kind != EXIT_NOT_RUN;
+    c->restarted_ms = clock_mono_ms();
     restart_log(c);
     record_save(c);
     workload_restart(&task->workload, task->prepared);
@@ -206,6 +221,7 @@ static void restarts_run(struct local_restarts *r) {
     for (struct queue *q = r->held.next; q != &r->held; q = q->next) {
         struct local_restart *c = QUEUE_ENTRY(q, struct local_restart, in_held);
         uint64_t due_ms = c->due_ms > outage_ms ? c->due_ms : outage_ms;
+        if (r->request && !restarts_despite_leader(c)) continue;
         if (writer_was_paused(c->task, NEVER)) continue; /* A snapshot is being taken. The next tick looks again. */
         if (due_ms <= now_ms) {
             restart(c);
@@ -219,9 +235,8 @@ static void restarts_run(struct local_restarts *r) {
 
 static void on_timer(uv_timer_t *timer) {
     struct local_restarts *r = timer->data;
-    if (!r->request) {
-        restarts_run(r);
-    } else if (!queue_empty(&r->held) && !r->confirming) {
+    restarts_run(r);
+    if (r->request && reportable_find(r) && !r->confirming) {
         r->confirming = true;
         r->request(r->request_ctx, NULL, clock_mono_ms());
     }
@@ -314,7 +329,8 @@ void local_restarts_tick(struct local_restarts *r) {
         if (c->record.has_policy && record_refresh(c)) record_save(c);
         if (asks < ASKS_PER_TICK && now_ms >= c->ask_ms) asks += policy_ask(c);
         /* The masters consider this copy running, so they would never replace it. */
-        bool is_stuck = c->task->workload.state != WORKLOAD_RUNNING && now_ms >= r->leader_changed_ms + SETUP_LIMIT_MS;
+        uint64_t since_ms = c->restarted_ms > r->leader_changed_ms ? c->restarted_ms : r->leader_changed_ms;
+        bool is_stuck = c->task->workload.state != WORKLOAD_RUNNING && now_ms >= since_ms + SETUP_LIMIT_MS;
         if (r->request && is_stuck) runner_signal(c->task, SHIM_FORCE);
     }
 }

@@ -12,6 +12,9 @@
  *   - It is also reported if the agent has to kill the task, for example because the host shuts down.
  *   - Otherwise the copy restarts after its delay, once the agent has had no leader for LOCAL_RESTART_OUTAGE_MS.
  *
+ * A proxy also restarts with a leader while the disk is full. The masters start nothing on such a machine, and sites
+ * would stay down for lack of a few kilobytes. Its exit is reported if that start fails, or if it keeps crashing.
+ *
  * Restarts queue no status updates. When a leader returns, one update reports their number and the current health. */
 #ifndef CONCLAVE_AGENT_LIFECYCLE_LOCAL_RESTART_H
 #define CONCLAVE_AGENT_LIFECYCLE_LOCAL_RESTART_H
@@ -21,6 +24,7 @@
 #include "agent/store/store.h"
 #include "agent/store/task_table.h"
 #include "agent/task/restart_rule.h"
+#include "agent/task/room.h"
 
 #define LOCAL_RESTART_OUTAGE_MS 3000 /* longer than a normal election, and than an agent needs to connect */
 
@@ -29,6 +33,7 @@ struct local_restarts; /* opaque */
 struct local_restarts_options {
     uv_loop_t *loop;
     const struct store *store; /* borrowed */
+    const struct room *room;   /* borrowed */
     /* Spawns a new shim. The directory has been reset, and `secrets_fd` is set. */
     int (*spawn)(void *ctx, struct instance *task, struct err *err);
     /* Ends the task with an exit that was held. */

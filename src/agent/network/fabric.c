@@ -374,6 +374,10 @@ bool fabric_task_host(struct instance *task) {
     return host != NULL;
 }
 
+bool fabric_task_has_all_networks(const struct instance *task) {
+    return task->attached && task->attached->copy.all_networks;
+}
+
 bool fabric_task_has_guests(const struct instance *task) {
     const struct attached_copy *own = task->attached;
     if (!own || own->copy.attachment->guest) return false;

@@ -99,6 +99,8 @@ void fabric_task_ended(struct instance *task);
 bool fabric_task_host(struct instance *task);
 /* Whether other copies run in the network namespace of this one. */
 bool fabric_task_has_guests(const struct instance *task);
+/* Whether the task reaches all networks, as a proxy does. Only an administrator can deploy such a service. */
+bool fabric_task_has_all_networks(const struct instance *task);
 /* The task is about to restart in a new network namespace. It keeps its address on the networks of its stack. */
 void fabric_task_restart(struct instance *task);
 
