@@ -98,6 +98,18 @@ def test_a_standby_that_never_started_does_not_inherit_a_route(site):
         admin(site, "down", "-d", "-p", stack)
 
 
+def test_a_standby_that_keeps_crashing_does_not_inherit_a_route(site):
+    routed = {"labels": {"traefik.http.routers.site.rule": "Host(`shop.example`)"}, "command": ["httpd", "-f"]}
+    up(site, write(site, "old", routed))
+    up(site, write(site, "crashing", routed | {"command": ["false"], "restart": "always"}), "-d")
+    up(site, write(site, "new", routed))
+    admin(site, "down", "-d", "-p", "old")
+    wait_until("the working stack has the route", PATIENCE, lambda: routers(site) == {"new-web:site"}, 0.1)
+    admin(site, "down", "-d", "-p", "new")
+    assert routers(site) == {"crashing-web:site"}
+    admin(site, "down", "-d", "-p", "crashing")
+
+
 def test_a_volume_follows_its_stack_to_a_role(site):
     file = write(site, "blog", {"volumes": ["rows:/rows"], **ALONE}, volumes={"rows": {}})
     up(site, file)

@@ -11,6 +11,10 @@
 #define KEY_DIGITS  16
 #define RANK_DIGITS 8
 
+#define CRASH_LOOP_FAILURES 2     /* in a row */
+#define RECOVERY_MS         60000 /* for which a copy must be ready to end a crash loop */
+#define SLOTS_JUDGED        16
+
 struct route_entry {
     uint64_t key;
     struct route_holder holder;
@@ -126,12 +130,30 @@ static bool has_started(const struct state *state, const struct service *s) {
     return false;
 }
 
+/* A single crash does not count, because the route would then move between applications at every restart. */
+static bool keeps_crashing(const struct state *state, const struct service *s) {
+    const struct slot *slot = NULL;
+    for (unsigned n = 0; n < SLOTS_JUDGED && (slot = service_slot_after(s, slot)); n++) {
+        bool has_recovered = slot->ready_ms && state_cluster_ms(state) >= slot->ready_ms + RECOVERY_MS;
+        bool is_failing = slot->result != SLOT_OPEN || (slot->failures >= CRASH_LOOP_FAILURES && !has_recovered);
+        if (!is_failing || slot->old_task) return false;
+    }
+    return true;
+}
+
+enum standby_condition { STANDBY_NEVER_STARTED, STANDBY_CRASHING, STANDBY_WORKING };
+
+static enum standby_condition standby_condition_of(const struct state *state, const struct service *s) {
+    if (!has_started(state, s)) return STANDBY_NEVER_STARTED;
+    return keeps_crashing(state, s) ? STANDBY_CRASHING : STANDBY_WORKING;
+}
+
 /* A failed deployment that was left behind must not keep the route from a later one. */
 static void standby_raise(const struct state *state, struct route_holder *best, const struct route_holder *other) {
-    bool started = has_started(state, other->service);
-    if (!best->service || started == has_started(state, best->service))
+    const enum standby_condition condition = standby_condition_of(state, other->service);
+    if (!best->service || condition == standby_condition_of(state, best->service))
         holder_raise(best, other);
-    else if (started)
+    else if (condition > standby_condition_of(state, best->service))
         *best = *other;
 }
 
