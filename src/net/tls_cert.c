@@ -5,6 +5,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
 #include "base/clock.h"
 #include "base/whole_file.h"
 
@@ -104,4 +108,30 @@ int tls_cert_issue(const struct tls_authority *ca, const struct tls_subject *sub
     if (rc == 0) rc = tls_cert_store(path, certificate, &pair, err);
     explicit_bzero(&pair, sizeof pair);
     return rc;
+}
+
+static bool issuer_is_trusted(X509 *certificate) {
+    X509_STORE *store = X509_STORE_new();
+    X509_STORE_CTX *ctx = X509_STORE_CTX_new();
+    X509 *issuer = NULL;
+    bool is_trusted = store && ctx && X509_STORE_set_default_paths(store) &&
+                      X509_STORE_CTX_init(ctx, store, certificate, NULL) &&
+                      X509_STORE_CTX_get1_issuer(&issuer, ctx, certificate) == 1;
+    X509_free(issuer);
+    X509_STORE_CTX_free(ctx);
+    X509_STORE_free(store);
+    return is_trusted;
+}
+
+bool tls_chain_lacks_issuer(const char *pem) {
+    BIO *in = BIO_new_mem_buf(pem, -1);
+    X509 *leaf = in ? PEM_read_bio_X509(in, NULL, NULL, (char[]){""}) : NULL;
+    bool lacks = leaf && X509_self_signed(leaf, 0) != 1;
+    for (X509 *other; lacks && (other = PEM_read_bio_X509(in, NULL, NULL, (char[]){""})); X509_free(other))
+        lacks = X509_check_issued(other, leaf) != X509_V_OK;
+    lacks = lacks && !issuer_is_trusted(leaf);
+    X509_free(leaf);
+    BIO_free(in);
+    ERR_clear_error();
+    return lacks;
 }

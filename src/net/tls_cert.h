@@ -46,4 +46,8 @@ int tls_cert_store(const char *path, const char *certificate, const struct tls_k
 int tls_cert_issue(const struct tls_authority *ca, const struct tls_subject *subject, const char *path,
                    struct err *err);
 
+/* Whether clients cannot verify the first certificate of a PEM chain, because its issuer is neither in the chain nor
+ * trusted by this host. It may take 100 ms to read the trust store. */
+bool tls_chain_lacks_issuer(const char *pem);
+
 #endif

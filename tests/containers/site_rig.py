@@ -128,7 +128,13 @@ class Sites(Testbed):
 
 @contextlib.contextmanager
 def sites(
-    name: str, masters: int = 1, agents: int = 2, lifetime_s: int = 0, with_proxy: bool = True, **options: Any
+    name: str,
+    masters: int = 1,
+    agents: int = 2,
+    lifetime_s: int = 0,
+    with_proxy: bool = True,
+    own_disks: bool = False,
+    **options: Any,
 ) -> Iterator[Sites]:
     traefik = program().read_bytes()
     where = isolate(name)
@@ -138,6 +144,9 @@ def sites(
     flags = "--host-paths", str(where)
     bed = Sites(where / "c", masters, agents, agent_flags=flags, tls=True, images=True, hosts=Namespaces, **options)
     bed.traefik_image = image
+    for agent in bed.agents if own_disks else ():
+        agent.dir.mkdir(parents=True, exist_ok=True)
+        tool("mount", "-t", "tmpfs", "-o", "size=16G", "agent", agent.dir)
     with Pebble(where, OUTSIDE, lifetime_s) as bed.pebble, bed:
         if with_proxy:
             bed.proxy_up("--every-host", "--hosts", "all")

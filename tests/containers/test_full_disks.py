@@ -17,6 +17,7 @@ from images import tool
 from inside import Terminal
 from rig import PATIENCE, WHERE
 from shortages import await_alarm, await_no_alarm
+from site_fixtures import certificate_make
 from stack_hosts import StackHosts
 
 pytestmark = needs_root
@@ -140,6 +141,25 @@ def test_a_restart_needs_only_the_cached_image(site):
     site.down("solo")
 
 
+def test_a_crashed_copy_keeps_its_image_while_the_disk_is_full(site):
+    source, unused = WHERE / "crashing", DISK / "cache/files/nunused"
+    shutil.copytree(WHERE / "layout", source)
+    tool("umoci", "config", "--image", f"{source}:base", "--config.env", "CRASHING=1")
+    before = set((DISK / "cache/images").glob("i*"))
+    up(site, "crash", image=f"oci:{source}:base", deploy={"restart_policy": {"delay": "1h"}})
+    [entry] = set((DISK / "cache/images").glob("i*")) - before
+    run_in_last_copy(site, "crash-main", "exit 1")
+    wait_until("the crash", PATIENCE, lambda: not site.view("crash-main", status=None)["services"][0]["running"], 0.2)
+    unused.mkdir(parents=True)  # It is the newest entry, and therefore the last to be deleted.
+    take_last_blocks()
+    await_alarm(site, FULL)
+    wait_until("garbage collection", PATIENCE, lambda: not unused.exists(), 0.2)
+    assert entry.exists()
+    (DISK / "crumbs").unlink()
+    await_space(site)
+    site.down("crash")
+
+
 def test_a_cached_image_outlives_its_entry_of_host_paths(site):
     up(site, "plain", **{"x-host": False})
     moved = (WHERE / "layout").rename(WHERE / "moved")
@@ -242,6 +262,17 @@ def test_copies_are_replaced_within_an_allowance_while_the_master_is_short(site)
         assert restart("two") == 200
     for name in "one", "two":
         site.api("DELETE", f"services/{name}", status=200)
+
+
+def test_a_certificate_can_be_replaced_while_the_master_is_short(site):
+    def supply(name: str) -> int:
+        chain, key = certificate_make(WHERE, name)
+        body = {"chain": chain.read_text(), "key": key.read_text()}
+        return int(site.api("PUT", f"sites/{name}/certificate", body).status)
+
+    assert supply("known.test") == 200
+    with space_left(site, 7):
+        assert (supply("new.test"), supply("known.test")) == (503, 200)
 
 
 def test_the_files_of_an_ended_task_yield_to_the_master(site):

@@ -81,7 +81,7 @@ def test_an_unknown_entry_point_is_a_problem_and_stays_private(bed):
 
 def test_a_router_that_traefik_rejects_is_a_problem(bed):
     bed.up("broken", site_stack({"a.rule": "Host(`rejected.test`)", "a.middlewares": "missing@file"}), "--detach")
-    assert "no valid router" in bed.problem("rejected.test", "SITE_NO_ROUTE")["text"]
+    assert "router" in bed.problem("rejected.test", "SITE_NO_ROUTE")["text"]
     assert bed.site("rejected.test")["status"] == visit(bed.hosts_of_proxy()[0], "rejected.test")[0] == 404
     bed.until("a check that the rule does not match", lambda: bed.site("posted.test").get("status") == 404)
     assert "problem" not in bed.site("posted.test")

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The input is read as the proxy's routes, as the output of uacme, and as a certificate chain. */
+ * The input is read as the proxy's routes and certificates, as the output of uacme, and as a certificate chain. */
 #include <string.h>
 
 #include "base/check.h"
@@ -27,6 +27,16 @@ static void routes_check(const uint8_t *data, size_t len) {
     buf_done(&file);
 }
 
+static void certificates_check(const uint8_t *data, size_t len) {
+    struct buf part, file;
+    buf_init(&part, 1 << 20);
+    buf_init(&file, 1 << 22);
+    if (len && buf_append(&part, data, len) == 0 && proxy_file_keep_certificates(&part, &part, &file))
+        CHECK(file.len <= 2 * len + strlen(PROXY_CERTIFICATES_BEGIN PROXY_CERTIFICATES_END));
+    buf_done(&part);
+    buf_done(&file);
+}
+
 static void output_check(const char *text, struct arena *arena) {
     Conclave__SiteWork__Issue issue = CONCLAVE__SITE_WORK__ISSUE__INIT;
     acme_client_explain(text, arena, &issue);
@@ -48,6 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     struct arena arena;
     arena_init(&arena, 16 << 20);
     routes_check(data, len);
+    certificates_check(data, len);
     output_check(text, &arena);
     chain_check(text, &arena);
     arena_done(&arena);

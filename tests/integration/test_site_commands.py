@@ -86,7 +86,10 @@ def test_a_certificate_is_supplied_and_removed(sites: Sites, tmp_path: Path) -> 
     sites.run("red", "site", "set-cert", "own.localhost", stdin=combined)
     assert sites.certificate("own.localhost")["expires_wall_ms"] > stored["expires_wall_ms"]
 
-    assert "certificate removed" in sites.run("red", "site", "rm-cert", "own.localhost")
+    for _ in range(2):
+        assert "rm-cert --now 'own.localhost'" in sites.run("red", "site", "rm-cert", "own.localhost")
+        assert [sites.certificate("own.localhost")[key] for key in ("source", "state")] == ["removed", "valid"]
+    assert sites.run("red", "site", "rm-cert", "--now", "own.localhost") == "own.localhost: certificate removed\n"
     assert sites.certificate("own.localhost")["state"] == "missing"
     assert "has no supplied" in sites.run("red", "site", "rm-cert", "own.localhost", status=1)
     events = sites.run("admin", "events", "-n", "100")

@@ -84,7 +84,8 @@ struct made certificate_random(struct draw *draw, const struct state *state) {
     case 2:
         return MAKE(certificate_request, .name = name);
     case 3:
-        return MAKE(certificate_remove, .name = name, .has_unused = below(draw, 2), .unused = revision);
+        return MAKE(certificate_remove, .name = name, .has_unused = below(draw, 2), .unused = revision,
+                    .has_retire = true, .retire = below(draw, 2));
     default:
         return random_set(draw, state, name);
     }

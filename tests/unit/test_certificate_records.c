@@ -112,6 +112,21 @@ static void supplying_and_removing_does_not_reset_the_rate_limits(void **unused)
     assert_int_equal(record(SITE)->debt_wall_ms, history.debt_wall_ms);
 }
 
+static void a_retired_chain_stays_until_an_order_succeeds_or_it_is_removed_again(void **unused) {
+    (void)unused;
+    for (int is_ordered = 0; is_ordered < 2; is_ordered++) {
+        assert_int_equal(store(supplied(SITE)), OUTCOME_OK);
+        assert_int_equal(APPLY(certificate_remove, .name = SITE, .has_retire = true, .retire = true), OUTCOME_OK);
+        assert_int_equal(APPLY(certificate_remove, .name = SITE, .has_retire = true, .retire = true),
+                         OUTCOME_NO_CHANGE);
+        assert_int_equal(order_fail(SITE, record(SITE)->revision), OUTCOME_OK);
+        assert_true(record(SITE)->retired && record(SITE)->chain.len && record(SITE)->source == CERTIFICATE_ACME);
+        assert_int_equal(is_ordered ? store(ordered(SITE)) : APPLY(certificate_remove, .name = SITE), OUTCOME_OK);
+        assert_false(record(SITE)->retired);
+        assert_int_equal(record(SITE)->chain.len > 0, is_ordered);
+    }
+}
+
 static void the_leader_drops_only_an_unchanged_record_of_its_own(void **unused) {
     (void)unused;
     assert_int_equal(store(supplied(SITE)), OUTCOME_OK);
@@ -201,6 +216,7 @@ int main(void) {
         TEST(an_order_does_not_overwrite_what_a_user_has_supplied_meanwhile),
         TEST(a_failed_renewal_keeps_the_certificate_and_ends_the_request),
         TEST(supplying_and_removing_does_not_reset_the_rate_limits),
+        TEST(a_retired_chain_stays_until_an_order_succeeds_or_it_is_removed_again),
         TEST(the_leader_drops_only_an_unchanged_record_of_its_own),
         TEST(a_wildcard_keeps_its_hook_and_its_certificate_until_it_is_removed),
         TEST(a_role_supplies_a_limited_number_of_certificates),

@@ -106,6 +106,38 @@ static void a_report_without_all_digests_ends_the_delivery(void **unused) {
     }
 }
 
+#define ENTRY(name)   PROXY_CERTIFICATE_BEGIN "\"" name "\\nPEM\",\"keyFile\":\"KEY\"}"
+#define FILE_OF(list) "{\"http\":{}" PROXY_CERTIFICATES_BEGIN list PROXY_CERTIFICATES_END PROXY_DOCUMENT_END
+#define EMPTY_FILE    "{\"http\":{}" PROXY_DOCUMENT_END
+
+static void certificates_send(const char *text) {
+    Conclave__Networks__ProxyFilePiece piece = CONCLAVE__NETWORKS__PROXY_FILE_PIECE__INIT;
+    uint8_t payload[400];
+    struct err err;
+    piece.part = PROXY_FILE_CERTIFICATES;
+    piece.size = strlen(text);
+    piece.data = (ProtobufCBinaryData){strlen(text), (uint8_t *)text};
+    assert_int_equal(proxy_writer_take(&writer, payload, protobuf_c_message_pack(&piece.base, payload), &err), 0);
+}
+
+static void certificates_expect(const char *text) {
+    assert_int_equal(writer.parts[PROXY_FILE_CERTIFICATES].len, strlen(text));
+    assert_memory_equal(writer.parts[PROXY_FILE_CERTIFICATES].data, text, strlen(text));
+}
+
+static void an_agent_keeps_exactly_the_certificates_that_the_leader_names(void **unused) {
+    (void)unused;
+    certificates_send(EMPTY_FILE "\001a.test");
+    certificates_expect(EMPTY_FILE);
+    certificates_send(FILE_OF(ENTRY("a.test") "," ENTRY("a.test.b") "," ENTRY("*.test")));
+    certificates_send(EMPTY_FILE "\001*.test\001unknown\001a.test");
+    certificates_expect(FILE_OF(ENTRY("a.test") "," ENTRY("*.test")));
+    certificates_send(FILE_OF(ENTRY("new")) "\001*.test");
+    certificates_expect(FILE_OF(ENTRY("new") "," ENTRY("*.test")));
+    certificates_send(EMPTY_FILE);
+    certificates_expect(EMPTY_FILE);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, opened, closed)
 
 int main(void) {
@@ -114,6 +146,7 @@ int main(void) {
         TEST(offset_zero_begins_again_and_a_gap_is_ignored),
         TEST(an_agent_without_the_proxy_neither_asks_for_keys_nor_keeps_them),
         TEST(an_unknown_part_is_ignored_and_an_invalid_piece_is_an_error),
+        TEST(an_agent_keeps_exactly_the_certificates_that_the_leader_names),
         TEST(a_report_without_all_digests_ends_the_delivery),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -65,6 +65,7 @@ static struct certificate *certificate_add(const char *name, const char *role, e
     text_set(&c->names, names);
     bytes_set(&c->chain, (const uint8_t *)"PEM", life ? 3 : 0);
     c->source = source;
+    c->retired = false;
     c->privileged = !*role;
     c->begins_wall_ms = f.now;
     c->expires_wall_ms = f.now + life;
@@ -239,6 +240,64 @@ static void a_supplied_certificate_outlasts_a_missing_key(void **state) {
     assert_int_equal(site->certificate, number);
 }
 
+static void proxies_keep_a_certificate_that_the_leader_cannot_decrypt_until_it_is_replaced(void **state) {
+    struct site_entry *site = site_add("a.test", "red", SITE_DNS(CLUSTER));
+    (void)state;
+    assert_true(order_try(site, DAY));
+    const uint64_t number = site->certificate;
+    f.lacks_key = true;
+    refresh();
+    assert_true(bits_has(&f.table.kept, number) && !bits_has(&f.table.served, number));
+    f.lacks_key = false; /* for the new certificate */
+    assert_true(order_try(site, DAY));
+    assert_true(!bits_has(&f.table.kept, number) && bits_has(&f.table.served, number));
+}
+
+static void an_imported_certificate_is_renewed_early_if_it_hides_a_supplied_one(void **state) {
+    (void)certificate_add("a.test", "red", CERTIFICATE_ACME, "a.test b.test", DAY);
+    struct site_entry *site = site_add("a.test", "red", SITE_DNS(CLUSTER));
+    (void)state;
+    assert_false(order_try(site, DAY));
+    (void)certificate_add("b.test", "red", CERTIFICATE_SUPPLIED, "b.test", DAY);
+    (void)site_add("b.test", "red", SITE_DNS(CLUSTER));
+    assert_true(order_try(site, DAY));
+    assert_false(order_try(site, DAY));
+}
+
+static uint64_t retired_add(const char *name, const char *role, const char *names) {
+    struct certificate *c = certificate_add(name, role, CERTIFICATE_ACME, names, DAY);
+    c->retired = true;
+    return c->number;
+}
+
+static void a_removed_certificate_serves_until_each_of_its_sites_has_another(void **state) {
+    const uint64_t number = retired_add("a.test", "red", "a.test b.test");
+    struct site_entry *first = site_add("a.test", "red", SITE_DNS(CLUSTER));
+    struct site_entry *second = site_add("b.test", "red", SITE_DNS(CLUSTER));
+    (void)state;
+    assert_false(order_try(first, DAY));
+    assert_true(order_try(second, 0));
+    assert_true(first->certificate == number && second->certificate == number && bits_has(&f.table.served, number));
+    f.now += MINUTE;
+    assert_true(order_try(second, DAY));
+    assert_true(first->certificate == number && second->certificate != number);
+    assert_true(order_try(first, DAY));
+}
+
+static void a_removed_certificate_serves_no_other_role_and_not_past_its_expiry(void **state) {
+    const uint64_t own = retired_add("a.test", "red", "a.test b.test"),
+                   wildcard = retired_add("*.x.test", "", "*.x.test");
+    const struct site_entry *below = site_add("a.x.test", "blue", SITE_DNS(CLUSTER));
+    (void)state;
+    (void)site_add("a.test", "red", SITE_DNS(CLUSTER));
+    assert_true(bits_has(&f.table.served, own) && below->certificate == wildcard);
+    (void)site_add("b.test", "blue", SITE_DNS(CLUSTER));
+    assert_false(bits_has(&f.table.served, own));
+    f.now += DAY;
+    refresh();
+    assert_false(bits_has(&f.table.served, wildcard));
+}
+
 static void an_expiring_certificate_does_not_hide_an_outage(void **state) {
     struct site_entry *site = site_add("a.test", "red", SITE_DNS(CLUSTER));
     struct site_verdict verdict;
@@ -295,6 +354,10 @@ int main(void) {
         TEST(teams_share_the_certificates_of_a_domain),
         TEST(a_supplied_certificate_never_serves_a_name_of_another_role),
         TEST(a_supplied_certificate_outlasts_a_missing_key),
+        TEST(proxies_keep_a_certificate_that_the_leader_cannot_decrypt_until_it_is_replaced),
+        TEST(an_imported_certificate_is_renewed_early_if_it_hides_a_supplied_one),
+        TEST(a_removed_certificate_serves_until_each_of_its_sites_has_another),
+        TEST(a_removed_certificate_serves_no_other_role_and_not_past_its_expiry),
         TEST(an_expiring_certificate_does_not_hide_an_outage),
         TEST(a_wildcard_serves_one_level_until_it_expires),
         cmocka_unit_test(checks_avoid_local_addresses),

@@ -52,6 +52,25 @@ void proxy_writer_welcome(struct proxy_writer *w) {
     if (w->active) report_send(w);
 }
 
+static int part_replace(struct proxy_writer *w, uint32_t part, struct err *err) {
+    struct buf next = w->incoming[part];
+    buf_init(&w->incoming[part], PROXY_FILE_BYTES_MAX);
+    if (part == PROXY_FILE_CERTIFICATES) {
+        struct buf received = next;
+        buf_init(&next, PROXY_FILE_BYTES_MAX);
+        const bool is_valid = proxy_file_keep_certificates(&received, &w->parts[part], &next);
+        secret_clear(&received);
+        if (!is_valid) {
+            secret_clear(&next);
+            return err_set(err, ERR_PARSE, "the proxy's certificates are malformed or too large");
+        }
+    }
+    secret_clear(&w->parts[part]);
+    w->parts[part] = next;
+    w->unsaved[part] = true;
+    return 0;
+}
+
 /* After a report, the leader begins each part again. Pieces that were already under way are ignored. */
 int proxy_writer_take(struct proxy_writer *w, const uint8_t *payload, size_t len, struct err *err) {
     struct arena arena;
@@ -64,12 +83,7 @@ int proxy_writer_take(struct proxy_writer *w, const uint8_t *payload, size_t len
         if (piece->offset == 0) secret_clear(incoming);
         if (piece->offset == incoming->len && buf_append(incoming, piece->data.data, piece->data.len) != 0)
             rc = err_set(err, ERR_NOMEM, "out of memory for the proxy configuration");
-        if (rc == 0 && incoming->len == piece->size) {
-            secret_clear(&w->parts[piece->part]);
-            w->parts[piece->part] = *incoming;
-            buf_init(incoming, PROXY_FILE_BYTES_MAX);
-            w->unsaved[piece->part] = true;
-        }
+        if (rc == 0 && incoming->len == piece->size) rc = part_replace(w, piece->part, err);
     }
     if (piece && piece->data.len) explicit_bzero(piece->data.data, piece->data.len);
     arena_done(&arena);

@@ -1,13 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave proxy status shows the proxy, the holders of floating addresses, and how each site responds. */
 #include <string.h>
+#include <strings.h>
 
 #include "base/check.h"
 #include "cli/cluster/survey.h"
 #include "cli/proxy/proxy.h"
 #include "cli/term/list.h"
+#include "conclave/sites.pb-c.h"
 #include "services/spec/authority.h"
 #include "services/spec/spec_failover.h"
+
+#define OUTAGES_MAX 20
+#define RESPONSE_MS 2000
 
 static bool copy_serves(const CopyRow *copy) {
     return copy->ready && !copy->silent;
@@ -67,7 +72,31 @@ static const char *certificate_name(const struct site_response *r) {
 struct report {
     ServiceView *proxy, *address;
     struct survey survey;
+    const Conclave__Sites__Site *outages[OUTAGES_MAX]; /* that the leader has found, and the survey cannot */
+    size_t outage_count;
 };
+
+static bool is_surveyed(const struct survey *s, const char *name) {
+    for (size_t i = 0; i < s->site_count; i++) {
+        const char *host = strstr(s->sites[i].url, "://") + strlen("://");
+        if (!strncasecmp(host, name, strlen(name)) && host[strlen(name)] == '/') return true;
+    }
+    return false;
+}
+
+/* The survey omits some sites, and takes the 404 of a rejected router for that of an application. Masters that do not
+ * check sites, or have no leader, add nothing. */
+static void outages_read(struct service_client *c, struct report *r) {
+    const Conclave__Sites__Sites *list = NULL;
+    struct err err;
+    if (api_read(&c->o, API(list_sites, &list, .problems = true), RESPONSE_MS, &c->arena, &err)) return;
+    for (size_t i = 0; i < list->n_sites && r->outage_count < OUTAGES_MAX; i++) {
+        const Conclave__Sites__Site *site = list->sites[i];
+        if (!site->problem || !site->problem->outage || !site->problem->alerts) continue;
+        if (!strcmp(site->problem->code, "SITE_NO_ROUTE") || !is_surveyed(&r->survey, site->name))
+            r->outages[r->outage_count++] = site;
+    }
+}
 
 /* Any user can take the service's name, but only a privileged service can hold an address. */
 static bool address_is_unreported(const struct report *r) {
@@ -82,7 +111,7 @@ static bool is_healthy(const struct report *r) {
     for (size_t i = 0; i < s->site_count; i++)
         if (!site_works(&s->sites[i].response)) return false;
     if (is_on_every_host(r->proxy) && !all_hosts_serve(r->proxy)) return false;
-    return proxy_host(r->proxy) && !address_is_unreported(r);
+    return proxy_host(r->proxy) && !address_is_unreported(r) && !r->outage_count;
 }
 
 /* ---- JSON ---- */
@@ -135,6 +164,10 @@ static void report_print_json(const struct report *r) {
     member_array(&w, "sites");
     for (size_t i = 0; i < s->site_count; i++)
         site_write(&w, &s->sites[i]);
+    json_end_array(&w);
+    member_array(&w, "site_problems");
+    for (size_t i = 0; i < r->outage_count; i++)
+        json_message(&w, &r->outages[i]->problem->base, 0);
     json_end_array(&w);
     member_u64(&w, "sites_unchecked", s->sites_without_proxy + s->sites_left_out);
     json_end_object(&w);
@@ -221,6 +254,8 @@ static void report_print(const struct service_client *c, const struct report *r)
     if (address_is_unreported(r)) service_say(c, "Address:  no host reports it; see conclave why " ADDRESS_SERVICE);
     advice_print(c, status->alarms, status->n_alarms);
     advice_print(c, status->warnings, status->n_warnings);
+    for (size_t i = 0; i < r->outage_count; i++)
+        service_say(c, "Problem:  %s; %s", r->outages[i]->problem->text, r->outages[i]->problem->next);
     sites_print(c, &r->survey);
 }
 
@@ -241,6 +276,7 @@ int proxy_status_main(int argc, char **argv) {
     if (rc == 0 && !r.proxy) {
         rc = err_set(&c.err, ERR_NOT_FOUND, "the proxy is not deployed; run conclave proxy up");
     } else if (rc == 0) {
+        outages_read(&c, &r);
         if (c.o.output == OUTPUT_TABLE)
             report_print(&c, &r);
         else

@@ -18,7 +18,6 @@
 #include "services/spec/spec_failover.h"
 #include "services/spec/spec_secrets.h"
 
-#define PROXY_USER          "proxy"
 #define FILE_PROVIDER_LEVEL 6
 #define ACME_CA_BYTES_MAX   131072
 

@@ -7,6 +7,7 @@
 #include "cli/service/show.h"
 #include "cli/site/order_wait.h"
 #include "cli/site/pem.h"
+#include "net/tls_cert.h"
 #include "scheduler/state/sites/certificates.h"
 
 #define FILE_BYTES_MAX (1u << 20)
@@ -17,7 +18,7 @@ struct change {
     struct order_wait wait;
     char name[SITE_NAME_BYTES];
     const char *role, *certificate_path, *key_path, *hook_path;
-    bool detach;
+    bool detach, now;
 };
 
 #define ORDER_FLAGS(s)                                                                                                 \
@@ -117,9 +118,14 @@ static int pair_set(struct change *s, Conclave__Sites__Changed **ret) {
     put.key = (char *)key.data;
     if (rc == 0)
         rc = service_post(c, API_BODY(put_site_certificate, &put, ret, .name = s->name, .role = s->role), &c->sent);
-    buf_done(&chain);
     buf_erase(&key);
     if (rc == 0) supplied_report(s);
+    if (rc == 0 && tls_chain_lacks_issuer(put.chain))
+        service_say(c,
+                    "conclave: warning: %s lacks the certificate of its issuer, so many clients will reject it: "
+                    "append the intermediate certificates, or that of your private CA, and run this command again",
+                    path_text(s->certificate_path));
+    buf_done(&chain);
     return rc;
 }
 
@@ -167,17 +173,26 @@ int site_set_cert_main(int argc, char **argv) {
 /* ---- rm-cert and renew ---- */
 
 CLI_COMMAND("site", "rm-cert", site_rm_cert_main, "NAME", .help = "remove a supplied or wildcard certificate",
-            .about = "The cluster then orders a certificate for each site that was served with it. Until that has been "
-                     "issued, the site's visitors get a TLS error.");
+            .about = "The cluster then orders a certificate for each site that was served with it. The removed one is "
+                     "served until then, unless you pass --now.");
 int site_rm_cert_main(int argc, char **argv) {
     static struct change s;
-    const struct flag table[] = {OPTION_FLAGS(s.client.o), {0}};
+    const struct flag table[] = {
+        OPTION_FLAGS(s.client.o),
+        {"now", FLAG_BOOL, &s.now, 0, 0, false, "", "stop serving it at once, for example if its key is compromised"},
+        {0}};
     Conclave__Sites__Changed *changed = NULL;
     int rest, code;
     if (service_client_begin(&s.client, table, argc, argv, &rest, &code)) return code;
     if (site_name_parse(argv[rest], s.name, &s.client.err)) return usage_error(&s.client.err);
-    int rc = service_post(&s.client, API(delete_site_certificate, &changed, .name = s.name), &s.client.sent);
+    int rc = service_post(&s.client, API(delete_site_certificate, &changed, .name = s.name, .immediately = s.now),
+                          &s.client.sent);
     if (rc == 0) service_say(&s.client, "%s: certificate removed", s.name);
+    if (rc == 0 && changed && changed->still_served)
+        service_say(&s.client,
+                    "It is served until its sites have new certificates; see conclave site ls. To stop serving it at "
+                    "once, run conclave site rm-cert --now '%s'",
+                    s.name);
     return change_end(&s, rc, changed);
 }
 

@@ -123,6 +123,7 @@ static const char *source_text(const char *source) {
     if (!strcmp(source, "acme")) return "ordered by the cluster";
     if (!strcmp(source, "wildcard")) return "wildcard, ordered by the cluster through a DNS hook";
     if (!strcmp(source, "supplied")) return "supplied, and not renewed by the cluster";
+    if (!strcmp(source, "removed")) return "removed, and served until it has been replaced";
     return strcmp(source, "proxy") ? source : "ordered by the proxy";
 }
 

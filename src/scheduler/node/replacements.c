@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "scheduler/state/services/services.h"
+#include "scheduler/state/sites/certificates.h"
 
 /* A command causes further commands, such as steps and task reports. Each can take whole blocks of the log. */
 #define REQUEST_OVERHEAD_BYTES (32u << 10)
@@ -65,6 +66,12 @@ static struct replacement of_accept(const struct state *state, const Conclave__L
     return of_service(state, service, has_exited ? KIND_RELAUNCH : KIND_ROLLOUT, LAUNCH_OVERHEAD_BYTES);
 }
 
+/* A site would go down with its expiring certificate. The record that it replaces takes about as much of the state. */
+static struct replacement of_certificate(const struct state *state, const Conclave__Log__CertificateSet *set) {
+    if (!state_certificate(state, set->name)) return (struct replacement){0};
+    return (struct replacement){KIND_REQUEST, account_of(set->role), REQUEST_OVERHEAD_BYTES};
+}
+
 static struct replacement replacement_of(const struct state *state, const struct command *command) {
     const Conclave__Log__Command *m = command->message;
     struct replacement ret = {0};
@@ -77,6 +84,7 @@ static struct replacement replacement_of(const struct state *state, const struct
     if (m->service_restart)
         ret = of_service(state, state_service_by_name(state, m->service_restart->name), KIND_REQUEST,
                          REQUEST_OVERHEAD_BYTES);
+    if (m->certificate_set) ret = of_certificate(state, m->certificate_set);
     if (ret.kind != KIND_NONE) ret.bytes += conclave__log__command__get_packed_size(m);
     return ret;
 }

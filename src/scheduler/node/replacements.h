@@ -20,7 +20,7 @@ struct replacements { /* initially zero; zeroing it renews all allowances */
     uint64_t spent[REPLACEMENT_ACCOUNTS];
 };
 
-/* Returns whether the command only replaces copies of running services, and fits into the allowance of their role. */
+/* Returns whether the command only replaces running copies or a certificate, and fits into its role's allowance. */
 bool replacements_admit(const struct replacements *r, const struct state *state, const struct command *command,
                         uint64_t segment_bytes);
 /* Counts a command that was admitted and proposed. */

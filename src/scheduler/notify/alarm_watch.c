@@ -148,8 +148,9 @@ static bool is_of_sites(const char *code) {
 
 static void site_alerts_keep(struct buf *problems, const struct state *state) {
     static const char *const codes[] = {
-        "PROXY_NOT_RESPONDING", "SITE_CERTIFICATE_EXPIRED", "SITE_CERTIFICATE_EXPIRING", "SITE_DNS_CHANGED",
-        "SITE_LIMIT",           "SITE_NOT_RESPONDING",      "SITE_NO_CERTIFICATE",       "SITE_NO_ROUTE"};
+        "PROXY_NOT_RESPONDING",        "SITE_CERTIFICATE_EXPIRED", "SITE_CERTIFICATE_EXPIRING",
+        "SITE_CERTIFICATE_INCOMPLETE", "SITE_DNS_CHANGED",         "SITE_LIMIT",
+        "SITE_NOT_RESPONDING",         "SITE_NO_CERTIFICATE",      "SITE_NO_ROUTE"};
     for (size_t i = 0; i < ARRAY_SIZE(codes); i++)
         alerts_keep(problems, state, NULL, codes[i]);
 }

@@ -100,6 +100,7 @@ struct question {
     bool copies;                         /* a list of services has their copies too; one of roles, who waits */
     bool details;                        /* a list of stacks includes stack_details.h */
     bool without_machines;               /* troubles: only services and jobs */
+    bool for_own_proxy;                  /* Traefik's configuration: the cluster's polling proxy may be the asker */
     bool stale;                          /* the answer says that this master may have missed changes */
     uint64_t offset, limit;
     struct app_question apps;

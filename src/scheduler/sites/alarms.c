@@ -9,10 +9,11 @@
 #include "scheduler/sites/acme_client.h"
 #include "scheduler/state/authors.h"
 
-#define GROUP_SITES_MAX  5  /* that get an alarm of their own; one more alarm counts the others */
-#define SITE_ALARMS_MAX  40 /* leaves room for the other alarms of the cluster */
-#define PROXY_ALARMS_MAX 5
-#define FIRST_CHECKS_MS  300000
+#define GROUP_SITES_MAX   5  /* that get an alarm of their own; one more alarm counts the others */
+#define SITE_ALARMS_MAX   40 /* leaves room for the other alarms of the cluster */
+#define PROXY_ALARMS_MAX  5
+#define ROUTER_ALARMS_MAX 8
+#define FIRST_CHECKS_MS   300000
 
 struct group { /* the sites of one team with the same problem */
     uint64_t team;
@@ -101,6 +102,29 @@ static void proxy_alarms_add(const struct site_context *c, const struct service 
     }
 }
 
+/* Reports the routers that belong to no site, such as those with only HostRegexp. Each team gets one alarm. */
+static void router_alarms_add(const struct site_context *c, const struct site_circumstances *circumstances,
+                              struct alarms *ret) {
+    uint64_t teams[ROUTER_ALARMS_MAX];
+    size_t count = 0;
+    char next[300];
+    for (const struct router_entry *r = c->routers.entries; r < c->routers.entries + c->routers.count; r++) {
+        ret->sites_unknown |= c->host_count && c->hosts[0].address && router_is_undecided(r) && is_new_leader(c);
+        if (r->planned->has_site || !router_is_rejected(r) || !circumstances->proxy_serves) continue;
+        const uint64_t team = role_team(r->planned->role);
+        size_t known = 0;
+        while (known < count && teams[known] != team)
+            known++;
+        if (known < count || count == ROUTER_ALARMS_MAX) continue;
+        teams[count++] = team;
+        (void)snprintf(next, sizeof next, SITE_REJECTION_ADVICE, circumstances->proxy, r->planned->service);
+        alarms_add(ret, "SITE_NO_ROUTE", 0, next, "the proxy has rejected router %s of %s", r->planned->name,
+                   r->planned->service);
+        alarms_last_about(ret, r->planned->id);
+        alarms_last_only_warns(ret);
+    }
+}
+
 /* A new leader needs two checks to confirm what its predecessor had found. */
 static bool is_unconfirmed(const struct site_entry *site) {
     const struct site_findings *f = &site->findings;
@@ -113,6 +137,7 @@ void site_alarms_add(const struct site_context *c, const struct site_circumstanc
     struct groups groups = {.count = 0};
     if (!proxy) return;
     proxy_alarms_add(c, proxy, ret);
+    router_alarms_add(c, circumstances, ret);
     if (c->role_over_limit) {
         alarms_add(ret, "SITE_LIMIT", 0, "remove names from its rules, or use HostRegexp with a wildcard certificate",
                    "role %.100s has too many sites, so its newest get no checks or certificates", c->role_over_limit);

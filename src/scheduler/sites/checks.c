@@ -26,6 +26,7 @@
 #define TEAM_CHECKS     4     /* in a batch, before other teams have had theirs */
 
 typedef Conclave__SiteWork__Check Check;
+typedef Conclave__SiteWork__Check__Twin Twin;
 typedef Conclave__SiteWork__Finding Finding;
 
 /* ---- the proxy's machines ---- */
@@ -74,9 +75,18 @@ void proxy_hosts_refresh(struct site_context *c) {
         hosts[count] = known ? *known : (struct proxy_host){.agent = copy->agent};
         hosts[count++].address = reachable_address(state, copy);
     }
+    for (size_t i = 0; i < c->host_count; i++)
+        if (!host_find(hosts, count, c->hosts[i].agent)) router_table_forget(&c->routers, c->hosts[i].agent);
     free(c->hosts);
     c->hosts = hosts;
     c->host_count = count;
+}
+
+/* The usual pause still separates two checks, because only then does a repeated failure confirm the first. */
+void proxy_hosts_check_soon(struct site_context *c) {
+    const uint64_t due_ms = clock_mono_ms() + CONFIRMATION_MS;
+    for (struct proxy_host *h = c->hosts; h < c->hosts + c->host_count; h++)
+        if (h->check_due_ms > due_ms) h->check_due_ms = due_ms;
 }
 
 /* ---- requests ---- */
@@ -102,6 +112,26 @@ static Check *check_add(struct draft *d, const struct proxy_host *host, const ch
     return d->checks[place] = check;
 }
 
+static void proxy_add(struct draft *d, struct proxy_host *host, uint64_t now_ms) {
+    const struct site_table *sites = &d->context->table;
+    const PlannedRouter *routers[ROUTERS_PER_CHECK];
+    Check *check = check_add(d, host, "");
+    check->n_twins = router_table_choose(&d->context->routers, host->agent, &host->router_turns, now_ms, routers);
+    check->twins = arena_alloc(&d->arena, (check->n_twins + 1) * sizeof(Twin *));
+    CHECK(check->twins);
+    for (size_t i = 0; i < check->n_twins; i++) {
+        check->twins[i] = ARENA_MESSAGE(&d->arena, Twin, CONCLAVE__SITE_WORK__CHECK__TWIN__INIT);
+        CHECK(check->twins[i]);
+        check->twins[i]->id = routers[i]->id;
+        check->twins[i]->tcp = routers[i]->tcp;
+    }
+    for (size_t i = 0; i < sites->count && !check->server_name; i++) {
+        const struct site_findings *f = &sites->entries[i]->findings;
+        if (f->status && f->served.expires_wall_ms) check->server_name = sites->entries[i]->name;
+    }
+    host->is_checking = true;
+}
+
 static bool can_check_sites(const struct proxy_host *host) {
     return host && host->address && !host->failed_checks;
 }
@@ -124,6 +154,8 @@ static void site_add(struct site_checks *checks, struct draft *d, struct site_en
     Check *check = check_add(d, route ? host_choose(checks, d->context, &site->findings) : NULL, site->name);
     check->name = site->name;
     check->has_secure = check->secure = route && route->needs_certificate;
+    const struct certificate *record = state_certificate_numbered(d->context->lead->state, site->certificate);
+    check->has_verifies_chain = check->verifies_chain = record && record->source == CERTIFICATE_SUPPLIED;
     if (route && !strncmp(route->url, "http", strlen("http"))) check->url = route->url;
     site->is_checking = true;
 }
@@ -135,11 +167,21 @@ static size_t team_checks(const struct draft *d, uint64_t team) {
     return count;
 }
 
+/* A user who has supplied a certificate learns soon whether it works. */
+static bool is_due(const struct site_context *c, const struct site_entry *site, uint64_t now_ms, uint64_t wall_ms) {
+    if (now_ms >= site->check_due_ms) return true;
+    const struct certificate *record = state_certificate_numbered(c->lead->state, site->certificate);
+    const uint64_t served_wall_ms = record ? record->stored_wall_ms + CONFIRMATION_MS : 0;
+    return record && record->source == CERTIFICATE_SUPPLIED && site->findings.checked_wall_ms < served_wall_ms &&
+           wall_ms >= served_wall_ms;
+}
+
 static void sites_add(struct site_checks *checks, struct draft *d, size_t team_max, uint64_t now_ms) {
     const struct site_table *t = &d->context->table;
+    const uint64_t wall_ms = clock_wall_ms();
     for (size_t i = 0; i < t->count && d->batch->count < CHECKS_PER_BATCH; i++) {
         struct site_entry *site = t->entries[(checks->cursor + i) % t->count];
-        if (site->route_count && !site->is_checking && now_ms >= site->check_due_ms &&
+        if (site->route_count && !site->is_checking && is_due(d->context, site, now_ms, wall_ms) &&
             team_checks(d, site->team) < team_max)
             site_add(checks, d, site);
     }
@@ -161,14 +203,16 @@ static void own_addresses_add(const struct site_context *c, Conclave__SiteWork__
 
 /* ---- findings ---- */
 
-static void proxy_finding_take(struct proxy_host *host, const Finding *finding, uint64_t now_ms) {
+static void proxy_finding_take(struct site_context *c, struct proxy_host *host, const Finding *finding,
+                               uint64_t now_ms) {
     host->is_checking = false;
     host->check_due_ms = now_ms + PROXY_MS;
     if (!finding->has_connected) return;
     host->is_checked = true;
     host->has_responded |= finding->status != 0;
     host->failed_checks = finding->status ? 0 : host->failed_checks + 1;
-    if (host->failed_checks) host->check_due_ms = now_ms + CONFIRMATION_MS;
+    if (router_table_take(&c->routers, host->agent, finding) || host->failed_checks)
+        host->check_due_ms = now_ms + CONFIRMATION_MS;
 }
 
 static void certificate_take(const struct site_context *c, struct site_entry *site, const Finding *finding) {
@@ -177,18 +221,21 @@ static void certificate_take(const struct site_context *c, struct site_entry *si
     const bool fits = served && names_cover(served->names, site->name);
     struct site_findings *f = &site->findings;
     f->served.is_known = true;
+    f->served.lacks_issuer = fits && served->lacks_issuer;
     f->served.begins_wall_ms = fits ? served->begins_wall_ms : 0;
     f->served.expires_wall_ms = fits ? served->expires_wall_ms : 0;
     (void)snprintf(f->served.issuer, sizeof f->served.issuer, "%s", fits ? served->issuer : "");
-    bool is_due = c->delivery == PROXY_GETS_CERTIFICATES && record && f->checked_wall_ms < record->expires_wall_ms &&
-                  f->checked_wall_ms > record->stored_wall_ms + DELIVERY_MS;
-    f->failed_certificates = is_due && f->served.expires_wall_ms <= f->checked_wall_ms ? f->failed_certificates + 1 : 0;
+    bool is_expected = c->delivery == PROXY_GETS_CERTIFICATES && record &&
+                       f->checked_wall_ms < record->expires_wall_ms &&
+                       f->checked_wall_ms > record->stored_wall_ms + DELIVERY_MS;
+    f->failed_certificates =
+        is_expected && f->served.expires_wall_ms <= f->checked_wall_ms ? f->failed_certificates + 1 : 0;
 }
 
 static void response_take(struct site_entry *site, const Finding *finding) {
     struct site_findings *f = &site->findings;
-    const bool is_unrouted = finding->status == SITE_UNROUTED_STATUS && site->checked && site->checked->matches_check;
-    const bool failed = finding->error || is_unrouted || (finding->status >= 502 && finding->status <= 504);
+    f->is_unrouted = finding->unrouted && site->checked && site->checked->matches_check;
+    const bool failed = finding->error || f->is_unrouted || (finding->status >= 502 && finding->status <= 504);
     f->status = finding->status;
     (void)snprintf(f->error, sizeof f->error, "%s", finding->error ? finding->error : "");
     f->failed_requests = failed && site->checked && site->checked->serving ? f->failed_requests + 1 : 0;
@@ -246,13 +293,16 @@ static void site_finding_take(const struct site_context *c, struct site_entry *s
 static void batch_finish(struct check_batch *batch, struct site_context *c, const Conclave__SiteWork__Result *result,
                          uint64_t now_ms) {
     static const Finding nothing = CONCLAVE__SITE_WORK__FINDING__INIT;
+    bool has_routers = false;
     for (size_t i = 0; i < batch->count; i++) {
         const Finding *finding = result && i < result->n_findings ? result->findings[i] : &nothing;
         struct site_entry *site = site_table_find(&c->table, batch->items[i].name);
         struct proxy_host *host = host_find(c->hosts, c->host_count, batch->items[i].agent);
         if (site) site_finding_take(c, site, batch->items[i].agent, finding, now_ms);
-        if (host && !*batch->items[i].name) proxy_finding_take(host, finding, now_ms);
+        if (host && !*batch->items[i].name) proxy_finding_take(c, host, finding, now_ms);
+        has_routers |= finding->n_rejected_routers || finding->n_other_routers;
     }
+    if (has_routers) router_table_mark_sites(&c->routers, c->plan, &c->table);
     batch->count = 0;
 }
 
@@ -267,8 +317,7 @@ static void batch_start(struct site_checks *checks, struct check_batch *batch, s
     arena_init(&d.arena, SITES_ARENA_BYTES);
     for (struct proxy_host *h = c->hosts; h < c->hosts + c->host_count && batch->count < CHECKS_PER_BATCH / 2; h++) {
         if (!h->address || h->is_checking || now_ms < h->check_due_ms) continue;
-        (void)check_add(&d, h, "");
-        h->is_checking = true;
+        proxy_add(&d, h, now_ms);
     }
     sites_add(checks, &d, TEAM_CHECKS, now_ms);
     sites_add(checks, &d, CHECKS_PER_BATCH, now_ms);

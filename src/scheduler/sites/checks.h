@@ -25,6 +25,7 @@ struct site_checks { /* private; begins as all zeros */
 
 /* Updates the list of machines that run the proxy. */
 void proxy_hosts_refresh(struct site_context *c);
+void proxy_hosts_check_soon(struct site_context *c);
 void site_checks_tick(struct site_checks *checks, struct site_context *c, uint64_t now_ms);
 void site_checks_clear(struct site_checks *checks);
 

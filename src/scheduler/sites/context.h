@@ -4,6 +4,7 @@
 #define CONCLAVE_SCHEDULER_SITES_CONTEXT_H
 
 #include "scheduler/node/parts.h"
+#include "scheduler/sites/routers.h"
 #include "scheduler/sites/table.h"
 #include "scheduler/state/services/services.h"
 
@@ -14,6 +15,7 @@ struct proxy_host { /* a machine with a healthy copy of the proxy */
     uint32_t address; /* at which the leader can expect ports 80 and 443; 0: there is none */
     uint64_t check_due_ms;
     unsigned failed_checks; /* in a row */
+    struct router_turns router_turns;
     bool is_checking, is_checked, has_responded;
 };
 
@@ -25,8 +27,10 @@ struct site_context {
     struct proxy_host *hosts;
     size_t host_count;
     struct site_table table;
-    const char *role_over_limit; /* of the plan, or NULL */
-    bool awaits_keys;            /* this new leader may still receive the keys of some certificates */
+    struct router_table routers;
+    const Conclave__SiteWork__Plan *plan; /* NULL without a proxy */
+    const char *role_over_limit;          /* of the plan, or NULL */
+    bool awaits_keys;                     /* this new leader may still receive the keys of some certificates */
 };
 
 /* Returns NULL if the service has gone since the last tick. */

@@ -64,6 +64,8 @@ void site_delivery_follow(struct site_delivery *d, const struct site_context *c)
             const struct certificate *r = state_certificate_numbered(c->lead->state, number);
             sum += hash64_of(r->sealed.data, r->sealed.len);
         }
+        for (uint64_t number = 0; (number = bits_next(&c->table.kept, number));)
+            sum += hash64_of(&number, sizeof number);
     }
     /* The proxies keep what they have, because a file without some certificates would break working sites. */
     d->wanted = c->awaits_keys ? 0 : sum << 1 | 1;
@@ -96,7 +98,7 @@ static void certificate_append(struct site_delivery *d, const struct leader *lea
     char *chain = arena_alloc(&arena, strlen(r->name) + 1 + r->chain.len);
     if (key.data && chain) {
         const char *end = mempcpy(stpcpy(stpcpy(chain, r->name), "\n"), r->chain.data, r->chain.len);
-        (void)buf_printf(&d->next, "%s\n{\"certFile\":", d->next_count++ ? "," : ",\"tls\":{\"certificates\":[");
+        (void)buf_printf(&d->next, "%s" PROXY_CERTIFICATE_BEGIN, d->next_count++ ? "," : PROXY_CERTIFICATES_BEGIN);
         (void)json_append_string(&d->next, chain, (size_t)(end - chain));
         (void)buf_append_str(&d->next, ",\"keyFile\":");
         (void)json_append_string(&d->next, (const char *)key.data, key.len);
@@ -117,11 +119,20 @@ static bool assembly_continue(struct site_delivery *d, const struct site_context
     return false;
 }
 
+static void assembly_end(struct site_delivery *d, const struct site_context *c) {
+    (void)buf_printf(&d->next, "%s" PROXY_DOCUMENT_END, d->next_count ? PROXY_CERTIFICATES_END : "");
+    for (uint64_t number = 0; c->delivery == PROXY_GETS_CERTIFICATES && (number = bits_next(&c->table.kept, number));) {
+        const struct certificate *r = state_certificate_numbered(c->lead->state, number);
+        if (r) (void)buf_printf(&d->next, "%c%s", PROXY_FILE_MARK, r->name);
+    }
+}
+
 static void certificates_assemble(struct site_delivery *d, const struct site_context *c) {
     struct proxy_part *part = &d->parts[PROXY_FILE_CERTIFICATES];
     if (!d->next_fingerprint && d->wanted && d->wanted != d->assembled) assembly_begin(d, c);
     if (!d->next_fingerprint || !assembly_continue(d, c)) return;
-    if (buf_append_str(&d->next, d->next_count ? "]}}\n" : "}\n") == 0 && !d->next.failed) {
+    assembly_end(d, c);
+    if (!d->next.failed) {
         text_discard(&part->text);
         *part = (struct proxy_part){d->next, proxy_file_digest(&d->next)};
         buf_init(&d->next, PROXY_FILE_BYTES_MAX);

@@ -74,13 +74,14 @@ static bool can_be_validated(const char *name) {
 struct order_wish order_wish_of(const struct site_entry *site, const struct state *state, uint64_t now_wall_ms) {
     const struct certificate *c = state_certificate(state, site->name);
     const bool is_wildcard = c && c->source == CERTIFICATE_WILDCARD;
-    if (!is_wildcard && (!site->needs_certificate || site->is_covered || !site->findings.dns))
+    if (!is_wildcard && (!site->needs_certificate || site->is_covered || site->defers_order || !site->findings.dns))
         return (struct order_wish){0};
     struct order_wish wish = {.wanted = can_be_validated(site->name),
-                              .is_renewal = c && site->certificate == c->number && c->source != CERTIFICATE_SUPPLIED,
+                              .is_renewal = c && site->certificate == c->number && c->source != CERTIFICATE_SUPPLIED &&
+                                            !c->retired,
                               .is_blind = !is_wildcard && site->findings.dns != SITE_DNS(CLUSTER)};
     if (wish.is_renewal)
-        wish.at_wall_ms = renewal_time(c, now_wall_ms);
+        wish.at_wall_ms = site->hides_supplied ? 0 : renewal_time(c, now_wall_ms);
     else if (site->findings.dns == SITE_DNS(ELSEWHERE) && !(c && c->requested) &&
              is_within(site->since_wall_ms, ELSEWHERE_MS, now_wall_ms))
         wish.at_wall_ms = site->since_wall_ms + ELSEWHERE_MS;
@@ -105,7 +106,8 @@ Conclave__Log__OrderHistory order_history_after(const struct certificate *c, str
 
 bool certificate_is_obsolete(const struct certificate *c, uint64_t now_wall_ms) {
     /* The margin keeps certificates through most errors of the clock. */
-    if (c->source != CERTIFICATE_ACME || (c->chain.len && now_wall_ms < c->expires_wall_ms + lifetime_of(c)))
+    if (c->source != CERTIFICATE_ACME ||
+        (c->chain.len && !c->retired && now_wall_ms < c->expires_wall_ms + lifetime_of(c)))
         return false;
     return !is_within(c->ordered_wall_ms, ORDER_WINDOW_MS, now_wall_ms) &&
            !is_within(c->first_wall_ms, DOMAIN_WINDOW_MS, now_wall_ms);

@@ -263,7 +263,10 @@ static bool order_begin(struct site_orders *orders, struct site_context *c, uint
 static void obsolete_remove(const struct site_context *c) {
     size_t removed = 0;
     for (const struct certificate *r = NULL; removed < CLEANUP_RECORDS && (r = certificate_after(c->lead->state, r));) {
-        if (site_table_find(&c->table, r->name) || !certificate_is_obsolete(r, clock_wall_ms())) continue;
+        const struct site_entry *site = site_table_find(&c->table, r->name);
+        const bool is_served = bits_has(&c->table.served, r->number) || bits_has(&c->table.kept, r->number);
+        const bool is_wanted = site && (!r->retired || site->is_ordering);
+        if (is_served || is_wanted || !certificate_is_obsolete(r, clock_wall_ms())) continue;
         (void)leader_propose(c->lead, NULL,
                              COMMAND(certificate_remove, .name = r->name, .has_unused = true, .unused = r->revision),
                              NULL, NULL);

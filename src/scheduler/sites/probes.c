@@ -8,19 +8,23 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include <curl/curl.h>
 
+#include "base/buf.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/ipv4.h"
+#include "net/tls_cert.h"
 #include "scheduler/sites/table.h"
 #include "scheduler/sites/x509.h"
 #include "wire/overlay/proxy_file.h"
 
 #define CONNECT_MS     2000L
 #define SITE_MS        8000L
+#define TWINS_MS       8000 /* for all twins of a check */
 #define ADDRESS_MS     2500L
 #define BODY_BYTES_MAX 65536
 #define ARENA_BYTES    (4u << 20)
@@ -38,12 +42,12 @@ struct probe {
 };
 
 struct response {
-    bool connected;
+    bool connected, is_unrouted;
     long status;
     CURLcode code;
     char body[128]; /* its beginning */
     size_t len;
-    const char *chain; /* the server's own certificate, or NULL */
+    const char *chain; /* of the server, or NULL */
 };
 
 /* ---- requests ---- */
@@ -58,31 +62,39 @@ static size_t on_body(char *data, size_t size, size_t count, void *ctx) {
 
 static const char *served_chain(CURL *easy, struct arena *arena) {
     struct curl_certinfo *info = NULL;
-    if (curl_easy_getinfo(easy, CURLINFO_CERTINFO, &info) != CURLE_OK || !info || info->num_of_certs < 1) return NULL;
-    for (const struct curl_slist *item = info->certinfo[0]; item; item = item->next)
-        if (!strncmp(item->data, "Cert:", strlen("Cert:")))
-            return arena_strndup(arena, item->data + strlen("Cert:"), strlen(item->data) - strlen("Cert:"));
-    return NULL;
+    struct buf pem;
+    if (curl_easy_getinfo(easy, CURLINFO_CERTINFO, &info) != CURLE_OK || !info) return NULL;
+    buf_init(&pem, CERTIFICATE_VALUE_BYTES_MAX);
+    for (int i = 0; i < info->num_of_certs; i++)
+        for (const struct curl_slist *item = info->certinfo[i]; item; item = item->next)
+            if (!strncmp(item->data, "Cert:", strlen("Cert:")))
+                (void)buf_append_str(&pem, item->data + strlen("Cert:"));
+    const char *text = pem.len ? arena_strndup(arena, (const char *)pem.data, pem.len) : NULL;
+    buf_done(&pem);
+    return text;
 }
 
-/* It is a GET, because a server that answers HEAD with a body would confuse the proxy's next request. The certificate
- * is not verified, because the caller judges it. */
-static struct response request_send(struct probe *p, const char *url, const char *address, long timeout_ms,
-                                    bool only_connects) {
+static size_t on_header(char *data, size_t size, size_t count, void *ctx) {
+    static const char unrouted[] = "location: " SITE_UNROUTED_LOCATION "\r\n";
+    struct response *r = ctx;
+    r->is_unrouted |= size * count == strlen(unrouted) && !strncasecmp(data, unrouted, strlen(unrouted));
+    return size * count;
+}
+
+/* The certificate is not verified, because the caller judges it. */
+static struct response request_perform(struct probe *p, CURL *easy, const char *url, const char *address,
+                                       long timeout_ms) {
     struct response r = {0};
     char rule[SITE_ADDRESS_BYTES + 8];
     (void)snprintf(rule, sizeof rule, strchr(address, ':') ? "::[%s]:" : "::%s:", address);
     struct curl_slist *connect_to = curl_slist_append(NULL, rule);
-    CURL *easy = curl_easy_init();
     long sent_bytes = 0;
     CHECK(easy && connect_to);
     curl_easy_setopt(easy, CURLOPT_URL, url);
     curl_easy_setopt(easy, CURLOPT_CONNECT_TO, connect_to);
-    curl_easy_setopt(easy, CURLOPT_CONNECT_ONLY, (long)only_connects);
     curl_easy_setopt(easy, CURLOPT_PROXY, "");
     curl_easy_setopt(easy, CURLOPT_USERAGENT, SITE_CHECK_USER_AGENT);
     curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(easy, CURLOPT_CERTINFO, 1L);
     curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 0L);
     curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 0L);
     curl_easy_setopt(easy, CURLOPT_CAINFO, NULL);
@@ -91,13 +103,27 @@ static struct response request_send(struct probe *p, const char *url, const char
     curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, timeout_ms);
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, &r);
+    curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, on_header);
+    curl_easy_setopt(easy, CURLOPT_HEADERDATA, &r);
     r.code = curl_easy_perform(easy);
     (void)curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &r.status);
     (void)curl_easy_getinfo(easy, CURLINFO_REQUEST_SIZE, &sent_bytes);
     r.chain = served_chain(easy, &p->arena);
     r.connected = sent_bytes > 0 || r.chain || r.code == CURLE_SSL_CONNECT_ERROR;
-    curl_easy_cleanup(easy);
+    curl_easy_setopt(easy, CURLOPT_CONNECT_TO, NULL);
     curl_slist_free_all(connect_to);
+    return r;
+}
+
+/* It is a GET, because a server that answers HEAD with a body would confuse the proxy's next request. */
+static struct response request_send(struct probe *p, const char *url, const char *address, long timeout_ms,
+                                    bool only_connects) {
+    CURL *easy = curl_easy_init();
+    CHECK(easy);
+    curl_easy_setopt(easy, CURLOPT_CONNECT_ONLY, (long)only_connects);
+    curl_easy_setopt(easy, CURLOPT_CERTINFO, 1L);
+    const struct response r = request_perform(p, easy, url, address, timeout_ms);
+    curl_easy_cleanup(easy);
     return r;
 }
 
@@ -126,10 +152,51 @@ static void proxy_ask(struct probe *p, Finding *ret) {
         request_send(p, check->url ? check->url : url, check->proxy, SITE_MS, check->name && !check->url);
     ret->has_connected = ret->has_status = true;
     ret->connected = r.connected;
-    ret->status = (uint32_t)r.status;
+    ret->has_unrouted = ret->unrouted = r.is_unrouted;
+    ret->status = r.is_unrouted ? 404 : (uint32_t)r.status; /* which visitors get */
     if (!r.status && r.code != CURLE_OK) ret->error = (char *)curl_easy_strerror(r.code);
     ret->certificate = certificate_describe(r.chain, &p->arena);
+    if (ret->certificate && check->verifies_chain)
+        ret->certificate->has_lacks_issuer = ret->certificate->lacks_issuer = tls_chain_lacks_issuer(r.chain);
     p->chain = r.chain;
+}
+
+static struct response twin_ask(struct probe *p, CURL *easy, const Conclave__SiteWork__Check__Twin *twin,
+                                const char *host) {
+    char url[CERTIFICATE_NAME_MAX + 64];
+    if (twin->tcp)
+        (void)snprintf(url, sizeof url, "https://" TWIN_ID_FORMAT TWIN_DOMAIN "/", twin->id);
+    else
+        (void)snprintf(url, sizeof url, "https://%s/" TWIN_ID_FORMAT, host, twin->id);
+    return request_perform(p, easy, url, p->check->proxy, ADDRESS_MS);
+}
+
+/* The requests share a connection. It has no server name if the proxy permits that, so that the TLS options of no site
+ * apply. The twin of a TCP router closes its connection. */
+static void twins_ask(struct probe *p, Finding *ret) {
+    const Conclave__SiteWork__Check *check = p->check;
+    const uint64_t deadline_ms = clock_mono_ms() + TWINS_MS;
+    const char *host = check->proxy;
+    CURL *easy = curl_easy_init();
+    ret->rejected_routers = arena_alloc(&p->arena, (check->n_twins + 1) * sizeof(uint64_t));
+    ret->other_routers = arena_alloc(&p->arena, (check->n_twins + 1) * sizeof(uint64_t));
+    CHECK(easy && ret->rejected_routers && ret->other_routers);
+    curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, TWIN_METHOD);
+    curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    for (size_t i = 0; i < check->n_twins && clock_mono_ms() < deadline_ms; i++) {
+        const Conclave__SiteWork__Check__Twin *twin = check->twins[i];
+        struct response r = twin_ask(p, easy, twin, host);
+        if (!r.status && !twin->tcp && check->server_name && host == check->proxy) {
+            host = check->server_name;
+            r = twin_ask(p, easy, twin, host);
+        }
+        const bool is_closed = !r.status && r.code != CURLE_COULDNT_CONNECT && r.code != CURLE_OPERATION_TIMEDOUT;
+        if (r.is_unrouted)
+            ret->rejected_routers[ret->n_rejected_routers++] = twin->id;
+        else if (twin->tcp ? is_closed : r.status != 0)
+            ret->other_routers[ret->n_other_routers++] = twin->id;
+    }
+    curl_easy_cleanup(easy);
 }
 
 /* ---- through DNS ---- */
@@ -225,6 +292,7 @@ static void *probe_main(void *ctx) {
     p->steps[1] = p->steps[0];
     atomic_store(&p->completed, 1);
     if (p->check->name) name_ask(p, &p->steps[1]);
+    if (p->check->n_twins && p->steps[0].connected) twins_ask(p, &p->steps[1]);
     atomic_store(&p->completed, 2);
     return NULL;
 }

@@ -31,8 +31,7 @@ struct sites {
 
     bool is_planned;
     struct arena plan_arena;
-    const Conclave__SiteWork__Plan *plan; /* NULL without a proxy */
-    struct reader_request *request;       /* under way, or NULL */
+    struct reader_request *request; /* under way, or NULL */
     uint64_t fingerprint, planned_index, replan_ms;
     uint64_t surveyed_index, survey_ms;
     uint64_t certificate_revision, choice_ms;
@@ -55,9 +54,11 @@ static void table_update(struct sites *s) {
     struct site_context *c = &s->context;
     const struct state *state = c->lead->state;
     const struct service *proxy = context_proxy(c);
-    site_table_fill(&c->table, s->plan, state, proxy ? state_version(state, proxy->version)->created_wall_ms : 0);
+    site_table_fill(&c->table, s->context.plan, state,
+                    proxy ? state_version(state, proxy->version)->created_wall_ms : 0);
+    router_table_mark_sites(&c->routers, c->plan, &c->table);
     site_table_choose(&c->table, state, (struct key_check){has_key, c->lead->keyring}, clock_wall_ms());
-    c->role_over_limit = s->plan ? s->plan->role_over_limit : NULL;
+    c->role_over_limit = s->context.plan ? s->context.plan->role_over_limit : NULL;
     c->awaits_keys = leader_current_for_ms(c->lead) < KEYS_ARRIVAL_MS && lacks_keys(c->lead);
     site_delivery_follow(&s->delivery, c);
     s->certificate_revision = state_certificate_revision(state);
@@ -69,11 +70,13 @@ static void table_update(struct sites *s) {
 static void plan_take(struct sites *s, const uint8_t *data, size_t len) {
     struct arena before = s->plan_arena;
     arena_init(&s->plan_arena, PLAN_ARENA_BYTES);
-    s->plan = len ? protobuf_load(&conclave__site_work__plan__descriptor, data, len, &s->plan_arena) : NULL;
+    s->context.plan = len ? protobuf_load(&conclave__site_work__plan__descriptor, data, len, &s->plan_arena) : NULL;
     /* Without the plan, the table would be empty, and the proxies would lose their certificates. */
-    s->is_planned = s->plan || !len;
+    s->is_planned = s->context.plan || !len;
     if (!s->is_planned) s->fingerprint = 0;
-    site_delivery_set_routes(&s->delivery, s->plan ? s->plan->file.data : NULL, s->plan ? s->plan->file.len : 0);
+    site_delivery_set_routes(&s->delivery, s->context.plan ? s->context.plan->file.data : NULL,
+                             s->context.plan ? s->context.plan->file.len : 0);
+    if (router_table_fill(&s->context.routers, s->context.plan)) proxy_hosts_check_soon(&s->context);
     table_update(s);
     arena_done(&before);
 }
@@ -205,6 +208,7 @@ void sites_term_ended(struct sites *s) {
     site_orders_clear(&s->orders);
     site_delivery_clear(&s->delivery);
     site_table_done(&s->context.table);
+    router_table_done(&s->context.routers);
     free(s->context.hosts);
     arena_done(&s->plan_arena);
     memset(s, 0, sizeof *s);

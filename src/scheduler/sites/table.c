@@ -60,7 +60,8 @@ static bool is_better_check(const PlannedRoute *route, const PlannedRoute *best)
 
 static void route_add(struct site_entry *site, const PlannedRoute *route) {
     size_t i = 0;
-    while (i < site->route_count && strcmp(site->routes[i]->url, route->url) != 0)
+    while (i < site->route_count &&
+           (strcmp(site->routes[i]->url, route->url) != 0 || strcmp(site->routes[i]->service, route->service) != 0))
         i++;
     if (i == site->route_count && i < SITE_ROUTES_MAX) site->routes[site->route_count++] = route;
     if (is_better_check(route, site->checked)) site->checked = route;
@@ -94,7 +95,7 @@ void site_table_fill(struct site_table *t, const Conclave__SiteWork__Plan *plan,
     for (size_t i = 0; i < t->count; i++) {
         struct site_entry *site = t->entries[i];
         site->route_count = 0;
-        site->checked = site->defective = NULL;
+        site->checked = site->defective = site->rejected = NULL;
         site->is_listed = site->needs_certificate = site->needs_update = false;
     }
     for (size_t i = 0; plan && i < plan->n_routes; i++) {
@@ -113,6 +114,7 @@ void site_table_done(struct site_table *t) {
         free(t->entries[i]);
     free(t->entries);
     bits_clear(&t->served);
+    bits_clear(&t->kept);
     map_done(&t->index);
     *t = (struct site_table){0};
 }
@@ -144,6 +146,7 @@ struct choice {
     struct key_check keys;
     uint64_t now_wall_ms;
     struct map wildcards; /* the number of the best certificate with a name of the form *.DOMAIN, by its hash */
+    struct map outgoing;  /* the same for every name of the certificates that is_outgoing accepts */
 };
 
 static bool is_usable(const struct choice *choice, const struct certificate *c) {
@@ -158,10 +161,14 @@ static bool lists_name(const void *state, const void *name, uint64_t number) {
     return names_have(state_certificate_numbered(state, number)->names, name);
 }
 
-static void wildcard_offer(struct choice *choice, const char *name, const struct certificate *c) {
-    uint64_t known = map_get(&choice->wildcards, hash_of(name), lists_name, choice->state, name);
-    if (!known) map_put(&choice->wildcards, hash_of(name), c->number);
-    if (known && is_later(choice, c, known)) map_change(&choice->wildcards, hash_of(name), known, c->number);
+static void name_offer(const struct choice *choice, struct map *best, const char *name, const struct certificate *c) {
+    uint64_t known = map_get(best, hash_of(name), lists_name, choice->state, name);
+    if (!known) map_put(best, hash_of(name), c->number);
+    if (known && is_later(choice, c, known)) map_change(best, hash_of(name), known, c->number);
+}
+
+static const struct certificate *name_find(const struct choice *choice, const struct map *best, const char *name) {
+    return state_certificate_numbered(choice->state, map_get(best, hash_of(name), lists_name, choice->state, name));
 }
 
 static void shared_offer(struct choice *choice, const struct certificate *c) {
@@ -175,23 +182,22 @@ static void shared_offer(struct choice *choice, const struct certificate *c) {
     if (!own->route_count) own->certificate = c->number;
     for (const char *names = c->names; names_next(&names, name);) {
         struct site_entry *site = site_table_find(choice->table, name);
-        if (name_is_wildcard(name)) wildcard_offer(choice, name, c);
+        if (name_is_wildcard(name)) name_offer(choice, &choice->wildcards, name, c);
         if (site && site->route_count && is_later(choice, c, site->certificate)) site->certificate = c->number;
     }
 }
 
-static const struct certificate *wildcard_certificate(const struct choice *choice, const char *name) {
+static const struct certificate *wildcard_find(const struct choice *choice, const struct map *best, const char *name) {
     char wildcard[CERTIFICATE_NAME_MAX + 2];
     const char *dot = strchr(name, '.');
     (void)snprintf(wildcard, sizeof wildcard, "*%s", dot ? dot : ".");
-    return state_certificate_numbered(
-        choice->state, map_get(&choice->wildcards, hash_of(wildcard), lists_name, choice->state, wildcard));
+    return name_find(choice, best, wildcard);
 }
 
 /* An expired certificate with several names could hide a valid one for any of them. */
 static const struct certificate *own_certificate(const struct choice *choice, const char *name) {
     const struct certificate *c = state_certificate(choice->state, name);
-    if (!is_usable(choice, c) || c->source != CERTIFICATE_ACME) return NULL;
+    if (!is_usable(choice, c) || c->source != CERTIFICATE_ACME || c->retired) return NULL;
     return c->expires_wall_ms > choice->now_wall_ms || !strchr(c->names, ' ') ? c : NULL;
 }
 
@@ -207,8 +213,42 @@ static bool is_about_to_expire(const struct certificate *c, uint64_t now_wall_ms
     return now_wall_ms + (c->expires_wall_ms - c->begins_wall_ms) / WILDCARD_LAST_PART >= c->expires_wall_ms;
 }
 
+/* A certificate that was removed, or that the leader cannot decrypt, serves until it is replaced or expires. */
+static bool is_outgoing(const struct choice *choice, const struct certificate *c) {
+    char foreign[CERTIFICATE_NAME_MAX + 1] = "";
+    if (!c || !c->chain.len || (!c->retired && is_usable(choice, c))) return false;
+    const bool was_supplied = c->retired || c->source != CERTIFICATE_ACME;
+    if (was_supplied && !c->privileged) site_table_foreign_name(choice->table, c->names, c->role, foreign);
+    /* A restored record may be older than the renewed certificate that the proxies have. */
+    const bool may_be_renewed = !was_supplied && !strchr(c->names, ' ');
+    return !*foreign && (may_be_renewed || c->expires_wall_ms > choice->now_wall_ms);
+}
+
+static void outgoing_offer(struct choice *choice, const struct certificate *c) {
+    char name[CERTIFICATE_NAME_MAX + 1];
+    for (const char *names = c->names; names_next(&names, name);)
+        name_offer(choice, &choice->outgoing, name, c);
+    if (c->privileged && !c->retired) (void)bits_add(&choice->table->kept, c->number); /* as in shared_offer */
+}
+
+static void outgoing_choose(const struct choice *choice, struct site_entry *site) {
+    const struct certificate *current = state_certificate_numbered(choice->state, site->certificate);
+    const struct certificate *c = state_certificate(choice->state, site->name);
+    if (!site->needs_certificate || (current && current->expires_wall_ms > choice->now_wall_ms)) return;
+    if (!is_outgoing(choice, c)) c = name_find(choice, &choice->outgoing, site->name);
+    if (!c) c = wildcard_find(choice, &choice->outgoing, site->name);
+    if (!c) return;
+    site->certificate = is_usable(choice, c) ? c->number : 0;
+    site->kept = site->certificate ? 0 : c->number;
+    if (site->kept) (void)bits_add(&choice->table->kept, c->number);
+    /* The record has the place of that site's next certificate, so that site is the last to get one. */
+    struct site_entry *owner = site_table_find(choice->table, c->name);
+    if (owner && owner != site && c->source == CERTIFICATE_ACME && !is_about_to_expire(c, choice->now_wall_ms))
+        owner->defers_order = true;
+}
+
 static void site_choose(const struct choice *choice, struct site_entry *site) {
-    const struct certificate *wildcard = wildcard_certificate(choice, site->name);
+    const struct certificate *wildcard = wildcard_find(choice, &choice->wildcards, site->name);
     const struct certificate *own = own_certificate(choice, site->name);
     const bool wildcard_is_valid = wildcard && !is_about_to_expire(wildcard, choice->now_wall_ms);
     const struct certificate *named = state_certificate(choice->state, site->name);
@@ -217,19 +257,47 @@ static void site_choose(const struct choice *choice, struct site_entry *site) {
     site->is_covered = site->certificate || site->is_locked || wildcard_is_valid || awaits_wildcard(choice, site->name);
     if (!site->certificate && (wildcard || own))
         site->certificate = (wildcard_is_valid || !own ? wildcard : own)->number;
+    outgoing_choose(choice, site);
     if (site->certificate && site->needs_certificate) (void)bits_add(&choice->table->served, site->certificate);
 }
 
-void site_table_choose(struct site_table *t, const struct state *state, struct key_check keys, uint64_t now_wall_ms) {
-    struct choice choice = {t, state, keys, now_wall_ms, {0}};
-    bits_clear(&t->served);
-    for (size_t i = 0; i < t->count; i++) {
-        t->entries[i]->certificate = 0;
-        t->entries[i]->is_covered = t->entries[i]->is_withheld = false;
+/* Traefik chooses by itself among the certificates that have a name. */
+static bool hides_supplied(const struct choice *choice, const struct site_entry *site) {
+    const struct certificate *c = state_certificate_numbered(choice->state, site->certificate);
+    char name[CERTIFICATE_NAME_MAX + 1];
+    if (!c || c->source != CERTIFICATE_ACME || !strchr(c->names, ' ')) return false;
+    for (const char *names = c->names; names_next(&names, name);) {
+        const struct site_entry *other = site_table_find(choice->table, name);
+        const struct certificate *wanted = other ? state_certificate_numbered(choice->state, other->certificate) : NULL;
+        if (wanted && wanted->source == CERTIFICATE_SUPPLIED) return true;
     }
-    for (const struct certificate *c = NULL; (c = certificate_after(state, c));)
+    return false;
+}
+
+void site_table_choose(struct site_table *t, const struct state *state, struct key_check keys, uint64_t now_wall_ms) {
+    struct choice choice = {t, state, keys, now_wall_ms, {0}, {0}};
+    bits_clear(&t->served);
+    bits_clear(&t->kept);
+    for (size_t i = 0; i < t->count; i++) {
+        t->entries[i]->certificate = t->entries[i]->kept = 0;
+        t->entries[i]->is_covered = t->entries[i]->is_withheld = t->entries[i]->defers_order = false;
+    }
+    for (const struct certificate *c = NULL; (c = certificate_after(state, c));) {
         if (c->source != CERTIFICATE_ACME && is_usable(&choice, c)) shared_offer(&choice, c);
+        if (is_outgoing(&choice, c)) outgoing_offer(&choice, c);
+    }
     for (size_t i = 0; i < t->count; i++)
         if (t->entries[i]->route_count) site_choose(&choice, t->entries[i]);
+    for (size_t i = 0; i < t->count; i++)
+        t->entries[i]->hides_supplied = hides_supplied(&choice, t->entries[i]);
     map_done(&choice.wildcards);
+    map_done(&choice.outgoing);
+}
+
+bool site_table_depends_on(const struct site_table *t, uint64_t certificate) {
+    for (size_t i = 0; i < t->count; i++) {
+        const struct site_entry *site = t->entries[i];
+        if (site->needs_certificate && (site->certificate == certificate || site->kept == certificate)) return true;
+    }
+    return false;
 }

@@ -22,11 +22,12 @@ struct site_findings {
     uint32_t proxy_agent;     /* that the last check went through, or 0 */
     uint32_t status;          /* 0: there was no response */
     char error[120];
+    bool is_unrouted;                                              /* no router of the proxy has matched the request */
     unsigned failed_requests, failed_certificates, failed_lookups; /* consecutive checks */
     struct {
         uint64_t begins_wall_ms, expires_wall_ms; /* 0: the proxy has served none for this name */
         char issuer[100];
-        bool is_known;
+        bool is_known, lacks_issuer;
     } served;
     Conclave__SiteWork__Finding__Dns dns; /* 0 before the first check */
     char addresses[SITE_ADDRESSES_MAX][SITE_ADDRESS_BYTES];
@@ -41,11 +42,15 @@ struct site_entry {
     /* From the plan, which owns them. */
     const PlannedRoute *routes[SITE_ROUTES_MAX];
     size_t route_count;
-    const PlannedRoute *checked, *defective; /* each may be NULL */
+    const PlannedRoute *checked, *defective, *rejected; /* each may be NULL */
+    const char *rejected_router;                        /* the name of that route's router */
     bool needs_certificate, needs_update;
     uint64_t team; /* role_team of its owner */
 
     uint64_t certificate; /* the number of the record that it is served with, or 0 */
+    uint64_t kept;        /* that of a record without a usable key, whose certificate proxies may still have; or 0 */
+    bool defers_order;    /* because its order would overwrite a certificate that other sites still need */
+    bool hides_supplied;  /* its imported certificate also has a name for which a user has supplied one */
     bool is_covered;      /* by a supplied or wildcard certificate, so it needs no order of its own */
     bool is_withheld;     /* its supplied certificate has a name that its role may not serve */
     bool is_locked;       /* the encryption key of its supplied certificate is missing */
@@ -62,6 +67,7 @@ struct site_table {              /* begins as all zeros */
     struct site_entry **entries; /* sorted by name */
     size_t count;
     struct bits served; /* the numbers of the certificates that the proxies get */
+    struct bits kept;   /* and of those that they keep if they have them, because the leader cannot decrypt them */
     struct map index;   /* private */
 };
 
@@ -81,6 +87,8 @@ void site_table_done(struct site_table *t);
 struct site_entry *site_table_find(const struct site_table *t, const char *name); /* or NULL */
 /* Returns the owner of the name, or else the role that has supplied its certificate, or "". */
 const char *site_role(const struct site_entry *site, const struct state *state);
+/* Whether a site would lose its certificate without this record. */
+bool site_table_depends_on(const struct site_table *t, uint64_t certificate);
 /* Finds a name for which an unprivileged user of the role must not supply a certificate, or writes "". */
 void site_table_foreign_name(const struct site_table *t, const char *names, const char *role,
                              char ret[CERTIFICATE_NAME_MAX + 1]);

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/sites/verdict.h"
-#include "wire/overlay/proxy_file.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -96,6 +95,8 @@ static void certificate_advise(const struct judgement *j) {
         SAY(v->next, "supply a new one with conclave site set-cert '%.253s' --cert FILE --key FILE", record->name);
     else if (record && record->source == CERTIFICATE_WILDCARD && j->site->is_covered)
         SAY(v->next, "an administrator can find the cause with conclave site show '%.253s'", record->name);
+    else if (j->site->defers_order)
+        SAY(v->next, "its order waits for the other names in its certificate: see conclave site ls");
     else if (points_away(&j->site->findings))
         SAY(v->next, "point the DNS record to the cluster; the certificate is then ordered automatically");
     else if (error)
@@ -124,9 +125,13 @@ static bool missing_judge(const struct judgement *j) {
         SAY(j->verdict->note, "its certificate is being ordered");
         return false;
     }
-    problem_set(j, "SITE_NO_CERTIFICATE", !is_new);
+    const bool is_kept = j->is_managed && site->kept && site->findings.served.expires_wall_ms > now_wall_ms;
+    problem_set(j, "SITE_NO_CERTIFICATE", !is_new && !is_kept);
     dns_describe(site, cause, sizeof cause);
-    if (points_away(&site->findings))
+    if (is_kept)
+        SAY(j->verdict->text, "the masters cannot decrypt the certificate of " NAME ", so only running proxies have it",
+            site->name);
+    else if (points_away(&site->findings))
         SAY(j->verdict->text, "%.190s, so it has no certificate", cause);
     else
         SAY(j->verdict->text, NAME " has no certificate", site->name);
@@ -176,6 +181,23 @@ static bool delivery_judge(const struct judgement *j) {
     return true;
 }
 
+/* Some browsers fetch a missing certificate by themselves, so it is not known that visitors are affected. */
+static bool chain_judge(const struct judgement *j) {
+    const struct certificate *record = j->certificate.record;
+    const struct site_findings *f = &j->site->findings;
+    if (!j->is_managed || !record || record->source != CERTIFICATE_SUPPLIED || !f->served.lacks_issuer ||
+        f->served.expires_wall_ms != record->expires_wall_ms)
+        return false;
+    problem_set(j, "SITE_CERTIFICATE_INCOMPLETE", false);
+    SAY(j->verdict->text, "the certificate of " NAME " lacks that of its issuer, so many clients reject it",
+        j->site->name);
+    SAY(j->verdict->next,
+        "append the intermediate certificates, or that of your private CA, and run conclave site set-cert '%.253s' "
+        "again",
+        record->name);
+    return true;
+}
+
 /* ---- routes, responses and DNS ---- */
 
 static bool route_judge(const struct judgement *j) {
@@ -188,17 +210,26 @@ static bool route_judge(const struct judgement *j) {
     return true;
 }
 
+static bool rejection_judge(const struct judgement *j) {
+    const PlannedRoute *route = j->site->rejected;
+    if (!route || !j->circumstances->proxy_serves) return false;
+    problem_set(j, "SITE_NO_ROUTE", true);
+    SAY(j->verdict->text, "%.70s is not served, because the proxy has rejected router %.30s of %.63s", route->url,
+        j->site->rejected_router, route->service);
+    SAY(j->verdict->next, SITE_REJECTION_ADVICE, j->circumstances->proxy, route->service);
+    return true;
+}
+
 static bool response_judge(const struct judgement *j) {
     const struct site_findings *f = &j->site->findings;
     const PlannedRoute *route = j->site->checked;
     if (!route || !route->serving || !j->circumstances->proxy_serves || f->failed_requests < SITE_FAILED_CHECKS)
         return false;
-    if (f->status == SITE_UNROUTED_STATUS) {
+    if (f->is_unrouted) {
         problem_set(j, "SITE_NO_ROUTE", true);
         SAY(j->verdict->text, "%.90s returns 404, because the proxy on %.40s has no valid router for it", route->url,
             checked_machine(j));
-        SAY(j->verdict->next, "find Traefik's error with conclave logs %s, and correct the labels of %s",
-            j->circumstances->proxy, route->service);
+        SAY(j->verdict->next, SITE_REJECTION_ADVICE, j->circumstances->proxy, route->service);
         return true;
     }
     problem_set(j, "SITE_NOT_RESPONDING", true);
@@ -274,9 +305,12 @@ void site_judge(const struct site_entry *site, const struct site_circumstances *
     if (!site->route_count)
         unused_judge(&j);
     else
-        (void)(expiry_judge(&j, CERTIFICATE_EXPIRED) || missing_judge(&j) || delivery_judge(&j) || response_judge(&j) ||
-               expiry_judge(&j, CERTIFICATE_EXPIRING) || route_judge(&j) || dns_judge(&j) || silence_judge(&j) ||
-               service_judge(&j));
+        (void)(expiry_judge(&j, CERTIFICATE_EXPIRED) || missing_judge(&j) || delivery_judge(&j) ||
+               rejection_judge(&j) || response_judge(&j) || expiry_judge(&j, CERTIFICATE_EXPIRING) || route_judge(&j) ||
+               chain_judge(&j) || dns_judge(&j) || silence_judge(&j) || service_judge(&j));
+    if (j.certificate.record && j.certificate.record->retired)
+        SAY(ret->note, "its removed certificate is served until %s",
+            site->defers_order ? "all names in it have new ones" : "a new one has been issued");
     if (ret->alerts && down_service(&j)) {
         ret->outage = site->findings.dns == SITE_DNS(CLUSTER);
         SAY(ret->note, "it is also down, because %.63s has no healthy copy", down_service(&j));

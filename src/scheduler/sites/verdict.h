@@ -7,6 +7,9 @@
 
 #define SITE_FAILED_CHECKS 2 /* in a row, before a finding is a problem */
 
+/* Takes the proxy's service and that of the router. */
+#define SITE_REJECTION_ADVICE "find Traefik's error with conclave logs %s, and correct the labels of %s"
+
 struct site_circumstances {
     const struct state *state;
     enum proxy_delivery delivery;

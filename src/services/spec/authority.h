@@ -13,6 +13,7 @@
 
 #define FLOATING_IP_STACK "floating-ip"
 #define PROXY_STACK       "proxy"
+#define PROXY_USER        "proxy"
 #define PROXY_VOLUME      "proxy_certificates"
 
 #define CAPABILITY_SERVES_PROXY 2048 /* as in link.proto */

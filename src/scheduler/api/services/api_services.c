@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * /conclave/v1/services, and the other routes that read services: overview, http_sd, traefik and /metrics/services. */
+#include "net/ports.h"
+#include "scheduler/reader/proxy/profile.h"
 #include "scheduler/api/answer.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/services/service_writes.h"
@@ -50,12 +52,20 @@ void serve_list_prometheus_targets(struct call *call) {
     call_answer(call, &q);
 }
 
+/* Every release has deployed its polling proxy with this user and this host name. */
+static bool is_own_proxy(const struct call *call) {
+    const char *host = http_request_header(call->request, "Host");
+    return call->principal && !strcmp(call->principal, PROXY_USER) && host &&
+           !strncmp(host, MASTERS_NAME ":", strlen(MASTERS_NAME ":"));
+}
+
 /* Traefik keeps what it has when it gets an error, and that is newer than what a stale master could give. */
 void serve_get_traefik_configuration(struct call *call) {
     if (call->stale)
         reply_unavailable(call->x, "This master's state may be out of date: try another master");
     else
-        call_answer(call, &(struct question){.kind = QUESTION_TRAEFIK, .limit = UINT64_MAX});
+        call_answer(call, &(struct question){
+                              .kind = QUESTION_TRAEFIK, .for_own_proxy = is_own_proxy(call), .limit = UINT64_MAX});
 }
 
 void api_metrics_services(struct call *call) {

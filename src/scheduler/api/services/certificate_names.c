@@ -37,7 +37,7 @@ int certificate_names_check(const struct call *call, const char *role, const Con
         if (!is_listed(&wanted, walk.rule.name, len)) map_put(&wanted, proxy_host_hash(walk.rule.name, len), 1);
     for (uint64_t number = 0; rc == 0 && map_count(&wanted) && (number = bits_next(&sites->table.served, number));) {
         const struct certificate *c = state_certificate_numbered(call->lead->state, number);
-        if (c && c->source == CERTIFICATE_SUPPLIED && !c->privileged && strcmp(c->role, role) != 0)
+        if (c && (c->source == CERTIFICATE_SUPPLIED || c->retired) && !c->privileged && strcmp(c->role, role) != 0)
             rc = certificate_check(c, &wanted, err);
     }
     map_done(&wanted);

@@ -19,6 +19,7 @@ struct change {
     const struct site_entry *site;    /* NULL unless a rule has the name */
     const struct certificate *record; /* or NULL */
     bool is_admin;
+    bool still_served;
     struct err err;
 };
 
@@ -34,6 +35,7 @@ static bool change_begin(struct call *call, struct change *c) {
 static void change_end(struct change *c, int rc, const struct command *command) {
     Conclave__Sites__Changed draft = CONCLAVE__SITES__CHANGED__INIT;
     draft.name = c->name;
+    draft.has_still_served = draft.still_served = c->still_served;
     if (rc == ERR_BUSY)
         reply_unavailable(c->call->x, c->err.text);
     else if (rc)
@@ -157,7 +159,11 @@ void serve_delete_site_certificate(struct call *call) {
     if (!change_begin(call, &c)) return;
     int rc = name_check(&c);
     if (rc == 0) rc = record_check(&c);
-    change_end(&c, rc, COMMAND(certificate_remove, .name = c.name));
+    c.still_served = !call->args->immediately && c.record && c.context->delivery == PROXY_GETS_CERTIFICATES &&
+                     c.record->expires_wall_ms > sites_circumstances(call->parts->sites).now_wall_ms &&
+                     site_table_depends_on(&c.context->table, c.record->number);
+    change_end(&c, rc,
+               COMMAND(certificate_remove, .name = c.name, .has_retire = c.still_served, .retire = c.still_served));
 }
 
 static int renewal_check(struct change *c) {
@@ -169,6 +175,11 @@ static int renewal_check(struct change *c) {
     if (circumstances.delivery != PROXY_GETS_CERTIFICATES)
         return err_set(&c->err, ERR_EXISTS, "The single proxy orders its own certificates: run conclave restart %s",
                        circumstances.proxy);
+    if (c->site && c->site->defers_order)
+        return err_set(
+            &c->err, ERR_EXISTS,
+            "The order for %.70s waits until the other names of its certificate have their own: see conclave site ls",
+            c->name);
     if (c->site ? c->site->is_covered || !c->site->needs_certificate
                 : c->record && c->record->source != CERTIFICATE_WILDCARD)
         return err_set(&c->err, ERR_EXISTS, "The cluster orders no certificate for %.70s: see conclave site show %.70s",

@@ -8,7 +8,6 @@
 #include "scheduler/api/sites/site_calls.h"
 #include "scheduler/sites/order_policy.h"
 #include "scheduler/state/sight.h"
-#include "wire/overlay/proxy_file.h"
 
 #define ROWS_MAX        2000
 #define NAMES_SHOWN     100
@@ -44,6 +43,7 @@ static const char *source_name(const struct listing *l, const struct site_entry 
     static const char *const names[] = {
         [CERTIFICATE_ACME] = "acme", [CERTIFICATE_SUPPLIED] = "supplied", [CERTIFICATE_WILDCARD] = "wildcard"};
     if (!record && !site->route_count) record = state_certificate(l->circumstances.state, site->name);
+    if (record && record->retired) return "removed";
     if (record) return names[record->source];
     return l->circumstances.delivery == PROXY_GETS_CERTIFICATES ? "acme" : "proxy";
 }
@@ -95,7 +95,7 @@ static void findings_fill(const struct listing *l, const struct site_findings *f
                                       [SITE_DNS(ELSEWHERE)] = "elsewhere",
                                       [SITE_DNS(UNRESOLVED)] = "unresolved"};
     row->has_status = f->status != 0 && l->circumstances.proxy_serves; /* No check runs while the proxy is down. */
-    row->status = f->status == SITE_UNROUTED_STATUS ? 404 : f->status; /* which visitors get */
+    row->status = f->status;
     row->error = text_keep(l, f->error);
     row->has_checked_wall_ms = f->checked_wall_ms != 0;
     row->checked_wall_ms = f->checked_wall_ms;
@@ -154,7 +154,7 @@ static Conclave__Sites__Proxy *proxy_row(const struct listing *l) {
 static bool is_asked_for(const struct listing *l, const struct site_entry *site, const char *name) {
     const struct api_args *a = l->call->args;
     const char *role = site_role(site, l->circumstances.state);
-    bool has_service = !*a->service;
+    bool has_service = !*a->service || (site->rejected && !strcmp(site->rejected->service, a->service));
     for (size_t i = 0; i < site->route_count; i++)
         has_service |= !strcmp(site->routes[i]->service, a->service);
     if (!has_service || (*name && strcmp(site->name, name) != 0) || (*a->role && strcmp(role, a->role) != 0))

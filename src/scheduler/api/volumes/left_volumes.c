@@ -6,6 +6,7 @@
 
 #include "scheduler/api/volumes/volume_users.h"
 #include "scheduler/state/volumes/volumes.h"
+#include "services/spec/authority.h"
 
 #define PATH_SHOWN 80
 
@@ -90,6 +91,8 @@ static void mounts_compare(const struct state *state, const Conclave__Log__Servi
     for (size_t i = 0; i < stored->n_volumes && ret->count < VOLUME_NOTES_MAX; i++) {
         if (!mount_read(stored, i, &old) || path_of(put->spec, old.name, &old)) continue;
         if (!role_has(state, volume_role_of(state, put), old.name)) continue;
+        /* The conversion has imported that volume's certificates into the state. */
+        if (spec_proxy_delivery(put->spec) == PROXY_GETS_CERTIFICATES && !strcmp(old.name, PROXY_VOLUME)) continue;
         const char *path = path_of(put->spec, old.name, NULL);
         if (path)
             VOLUME_NOTE(ret, "volume %.80s moves from %.*s to %.*s, so its data is no longer at the old path", old.name,

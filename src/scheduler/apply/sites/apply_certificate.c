@@ -134,7 +134,7 @@ enum outcome_code apply_certificate_set(struct apply *a, const Conclave__Log__Ce
     record->source = c->source;
     record->privileged = c->privileged;
     record->failures = 0;
-    record->requested = false;
+    record->requested = record->retired = false;
     if (c->history) history_store(record, c->history);
     return OUTCOME_OK;
 }
@@ -145,7 +145,7 @@ enum outcome_code apply_certificate_fail(struct apply *a, const Conclave__Log__C
     if (code != OUTCOME_OK) return code;
     if (!text_fits(c->error, CERTIFICATE_TEXT_MAX)) return apply_refuse(a, "The error is too long");
     struct certificate *record = certificate_change(a->state, c->name);
-    if (record->source == CERTIFICATE_ACME) text_set(&record->role, c->role);
+    if (record->source == CERTIFICATE_ACME && !record->retired) text_set(&record->role, c->role);
     text_set(&record->error, c->error);
     record->failed_wall_ms = a->wall_ms;
     history_store(record, c->history);
@@ -163,7 +163,8 @@ enum outcome_code apply_certificate_request(struct apply *a, const Conclave__Log
 /* A user's removal keeps the history of orders, because it could otherwise be used to evade the rate limits. */
 enum outcome_code apply_certificate_remove(struct apply *a, const Conclave__Log__CertificateRemove *c) {
     const struct certificate *known = state_certificate(a->state, c->name);
-    if (!known || (known->source == CERTIFICATE_ACME) != (bool)c->has_unused) {
+    if (!known ||
+        (c->has_unused ? known->source != CERTIFICATE_ACME : known->source == CERTIFICATE_ACME && !known->retired)) {
         (void)apply_refuse(a, "%.100s has no supplied or wildcard certificate: see conclave site ls", c->name);
         return OUTCOME_NOT_FOUND;
     }
@@ -172,12 +173,17 @@ enum outcome_code apply_certificate_remove(struct apply *a, const Conclave__Log_
         if (code == OUTCOME_OK) certificate_drop(a->state, known);
         return code;
     }
+    if (c->retire && known->retired) return OUTCOME_NO_CHANGE;
     struct certificate *record = certificate_change(a->state, c->name);
-    chain_store(a, record, &(Conclave__Log__CertificateSet){0});
+    record->retired = c->retire && record->chain.len;
+    if (!record->retired) {
+        chain_store(a, record, &(Conclave__Log__CertificateSet){0});
+        record->privileged = false;
+    }
     value_store(record->hook_key_id, &record->sealed_hook, NULL);
     text_set(&record->error, "");
     record->source = CERTIFICATE_ACME;
-    record->privileged = record->requested = false;
+    record->requested = false;
     record->failures = 0;
     return OUTCOME_OK;
 }

@@ -8,6 +8,7 @@
 
 #include "conclave/site_work.pb-c.h"
 #include "scheduler/reader/proxy/traefik.h"
+#include "scheduler/reader/proxy/twins.h"
 #include "scheduler/state/sites/certificates.h"
 #include "wire/overlay/proxy_file.h"
 #include "wire/protobuf.h"
@@ -53,6 +54,24 @@ static void route_append(struct buf *out, Route *route) {
     plan.routes = &route;
     plan.n_routes = 1;
     (void)protobuf_print(&plan.base, out);
+}
+
+static void router_append(struct planner *p, const struct proxy_object *router, const Route *route, bool has_site) {
+    Conclave__SiteWork__Plan plan = CONCLAVE__SITE_WORK__PLAN__INIT;
+    Conclave__SiteWork__Plan__Router out = CONCLAVE__SITE_WORK__PLAN__ROUTER__INIT, *list = &out;
+    char name[64];
+    if (!route->router || (!has_site && !route_admit(p, route->role))) return;
+    (void)snprintf(name, sizeof name, "%.*s", (int)router->label.name_len, router->label.name);
+    out.id = route->router;
+    out.name = name;
+    out.service = route->service;
+    out.role = route->role;
+    out.tcp = *router->label.protocol == 't';
+    out.serving = route->serving;
+    out.has_site = has_site;
+    plan.routers = &list;
+    plan.n_routers = 1;
+    (void)protobuf_print(&plan.base, p->out);
 }
 
 static bool is_word(const char *text, size_t len, const char *word) {
@@ -117,6 +136,9 @@ static void on_router(void *ctx, const struct service *service, const struct pro
     route.needs_certificate = reading->has_tls && !route.defect;
     route.checked = !route.defect && (reading->has_tls ? reading->on_https : is_http && reading->on_http);
     const bool is_plain = is_http && rule_is_plain(rule);
+    bool has_site = false;
+    route.has_router = true;
+    route.router = route.defect ? 0 : twin_id(&p->aliases.profile, service->name, router, reading);
     for (size_t len; (len = rule_host_next(&walk));) {
         walk.name[len] = '\0';
         for (char *at = walk.name; *at; at++)
@@ -132,8 +154,11 @@ static void on_router(void *ctx, const struct service *service, const struct pro
                        : is_http ? "/"
                                  : "");
         route.has_matches_check = route.matches_check = is_plain && path;
-        if (route_admit(p, route.role)) route_append(p->out, &route);
+        if (!route_admit(p, route.role)) continue;
+        route_append(p->out, &route);
+        has_site |= certificate_name_valid(route.name);
     }
+    router_append(p, router, &route, has_site);
 }
 
 void proxy_plan_write(struct json_writer *w, const struct question *q, const struct view *view) {

@@ -12,6 +12,7 @@
 #include "base/array.h"
 #include "scheduler/reader/proxy/handover.h"
 #include "scheduler/reader/proxy/routing.h"
+#include "scheduler/reader/proxy/twins.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/services/sticky.h"
 #include "services/proxy/backends.h"
@@ -31,6 +32,11 @@
 #define TRANSPORT "conclave-copies"
 #define READY     "conclave-ready"
 #define UNROUTED  "conclave-unrouted"
+#define LOADED    "conclave-loaded"
+#define TWIN      "conclave-twin"
+
+#define TWIN_PRIORITY    "4611686018427387906"
+#define NO_TWIN_PRIORITY "4611686018427387905"
 
 struct setting {
     const char *path;
@@ -59,7 +65,8 @@ struct settings {
     size_t copy_count;
     bool lists_copies;               /* for the object, instead of the virtual address */
     const struct traefik_file *file; /* NULL for the HTTP provider */
-    bool manages; /* the proxy reads that file, so it gets aliases, retries and addresses of copies */
+    bool manages;                  /* the proxy reads that file, so it gets aliases, retries and addresses of copies */
+    const struct aliases *aliases; /* NULL unless the configuration is for the cluster's own proxy */
 };
 
 /* ---- from labels to settings ---- */
@@ -267,36 +274,85 @@ static void own_objects_add(struct settings *s) {
         path_add(s, settings[i][0], settings[i][1], NULL);
 }
 
-#define UNROUTED_SETTINGS(entry_point)                                                                                 \
-    {"http" STEP "routers" STEP UNROUTED "-" entry_point STEP "entryPoints" STEP "[0]", entry_point},                  \
-        {"http" STEP "routers" STEP UNROUTED "-" entry_point STEP "rule",                                              \
-         "Header(`User-Agent`,`" SITE_CHECK_USER_AGENT "`)"},                                                          \
-        {"http" STEP "routers" STEP UNROUTED "-" entry_point STEP "priority", "-2147483648"}, {                        \
-        "http" STEP "routers" STEP UNROUTED "-" entry_point STEP "service", "noop@internal"                            \
-    }
+/* ---- checks of the cluster's own proxy ---- */
 
-/* Traefik drops a router with an invalid middleware, and its 404 looks like that of an application. These routers have
- * the lowest priority, so they answer a site's check only then, with SITE_UNROUTED_STATUS. */
-static void unrouted_add(struct settings *s, const struct proxy_profile *profile) {
-    static const char *const plain[][2] = {UNROUTED_SETTINGS(ENTRY_POINT_HTTP)};
-    static const char *const secure[][2] = {
-        UNROUTED_SETTINGS(ENTRY_POINT_HTTPS),
-        {"http" STEP "routers" STEP UNROUTED "-" ENTRY_POINT_HTTPS STEP "tls", "true"}};
-    if (profile_entry_point(profile, (struct proxy_span){ENTRY_POINT_HTTP, strlen(ENTRY_POINT_HTTP)}))
-        for (size_t i = 0; i < ARRAY_SIZE(plain); i++)
-            path_add(s, plain[i][0], plain[i][1], NULL);
-    if (profile_entry_point(profile, (struct proxy_span){ENTRY_POINT_HTTPS, strlen(ENTRY_POINT_HTTPS)}))
-        for (size_t i = 0; i < ARRAY_SIZE(secure); i++)
-            path_add(s, secure[i][0], secure[i][1], NULL);
+static void own_setting_add(struct settings *s, const char *protocol, const char *kind, const char *name,
+                            const char *setting, const char *value, const struct proxy_field *list) {
+    (void)buf_printf(&s->text, "%s" STEP "%s" STEP "%s" STEP "%s", protocol, kind, name, setting);
+    path_add(s, text_take(s), value, list);
+}
+
+/* Every version of Traefik has this middleware, and its response cannot be mistaken for that of an application. */
+static void responder_add(struct settings *s, const char *name, const char *location) {
+    own_setting_add(s, "http", "middlewares", name, "redirectRegex" STEP "regex", "(?s)^.+$", NULL);
+    own_setting_add(s, "http", "middlewares", name, "redirectRegex" STEP "replacement", location, NULL);
+}
+
+static void fallback_add(struct settings *s, const char *name, const char *entry_point, const char *rule,
+                         const char *priority) {
+    if (!profile_entry_point(&s->aliases->profile, (struct proxy_span){entry_point, strlen(entry_point)})) return;
+    own_setting_add(s, "http", "routers", name, "entryPoints", entry_point, &list_of_names);
+    own_setting_add(s, "http", "routers", name, "rule", rule, NULL);
+    own_setting_add(s, "http", "routers", name, "priority", priority, NULL);
+    own_setting_add(s, "http", "routers", name, "middlewares", UNROUTED, &list_of_names);
+    own_setting_add(s, "http", "routers", name, "service", "noop@internal", NULL);
+    if (!strcmp(entry_point, ENTRY_POINT_HTTPS)) own_setting_add(s, "http", "routers", name, "tls", "true", NULL);
+}
+
+/* The fallbacks get the leader's requests that no twin, or no router of a site, has matched. */
+static void check_objects_add(struct settings *s) {
+    static const char site_check[] = "Header(`User-Agent`,`" SITE_CHECK_USER_AGENT "`)", lowest[] = "-2147483648";
+    responder_add(s, UNROUTED, SITE_UNROUTED_LOCATION);
+    responder_add(s, LOADED, "conclave:loaded");
+    fallback_add(s, TWIN "-missing", ENTRY_POINT_HTTPS, "Method(`" TWIN_METHOD "`)", NO_TWIN_PRIORITY);
+    if (!s->manages) return;
+    fallback_add(s, UNROUTED "-" ENTRY_POINT_HTTP, ENTRY_POINT_HTTP, site_check, lowest);
+    fallback_add(s, UNROUTED "-" ENTRY_POINT_HTTPS, ENTRY_POINT_HTTPS, site_check, lowest);
+}
+
+static void reference_print(struct settings *s, const char *name) {
+    for (const struct proxy_setting *setting = s->object->settings; setting; setting = setting->next) {
+        if (strcasecmp(setting->label.setting, name) != 0) continue;
+        routing_value_print(&s->routing, s->site, setting, &s->text);
+        return;
+    }
+}
+
+/* Its own TLS setting keeps a twin from inheriting the certificate resolver of the entry point. */
+static void twin_add(struct settings *s, uint64_t id) {
+    const struct proxy_object *router = s->object;
+    const char *protocol = router->label.protocol, *middlewares = proxy_object_value(router, "middlewares");
+    char name[sizeof TWIN + 20];
+    (void)snprintf(name, sizeof name, TWIN "-" TWIN_ID_FORMAT, id);
+    own_setting_add(s, protocol, "routers", name, "entryPoints", ENTRY_POINT_HTTPS, &list_of_names);
+    own_setting_add(s, protocol, "routers", name, "priority", TWIN_PRIORITY, NULL);
+    own_setting_add(s, protocol, "routers", name, "tls", "true", NULL);
+    own_setting_add(s, protocol, "routers", name, "ruleSyntax", proxy_object_value(router, "ruleSyntax"), NULL);
+    twin_rule_print(router, id, &s->text);
+    own_setting_add(s, protocol, "routers", name, "rule", text_take(s), NULL);
+    (void)buf_append_str(&s->text, middlewares && *middlewares ? LOADED "," : LOADED);
+    reference_print(s, "middlewares");
+    own_setting_add(s, protocol, "routers", name, "middlewares", text_take(s), &list_of_names);
+    if (router->service)
+        routing_name_print(&s->routing, s->site, router->service, &s->text);
+    else
+        reference_print(s, "service");
+    if (!s->text.len) (void)buf_append_str(&s->text, "noop@internal");
+    own_setting_add(s, protocol, "routers", name, "service", text_take(s), NULL);
+    if (*protocol == 't') /* No connection comes from the broadcast address. */
+        own_setting_add(s, protocol, "middlewares", LOADED, "ipAllowList" STEP "sourceRange", "255.255.255.255/32",
+                        &list_of_names);
 }
 
 /* ---- one service ---- */
 
 static void object_add(struct settings *s) {
-    if (s->file && s->object->label.kind == PROXY_ROUTER && *s->object->label.protocol != 'u') {
+    if (s->aliases && s->object->label.kind == PROXY_ROUTER && *s->object->label.protocol != 'u') {
         struct router_reading reading;
-        aliases_read(s->file->aliases, s->site, s->object, &reading);
-        s->file->on_router(s->file->ctx, s->service, s->object, &reading);
+        aliases_read(s->aliases, s->site, s->object, &reading);
+        const uint64_t twin = twin_id(&s->aliases->profile, s->service->name, s->object, &reading);
+        if (s->file) s->file->on_router(s->file->ctx, s->service, s->object, &reading);
+        if (twin && (s->manages || !s->file)) twin_add(s, twin);
         if (s->manages) router_adapt(s, &reading);
     }
     s->lists_copies = s->copy_count && object_is_sticky(s->object);
@@ -389,8 +445,9 @@ static bool has_labels(const struct state *state, const struct service *service)
 }
 
 static void configuration_write(struct json_writer *w, const struct question *q, const struct view *view,
-                                const struct traefik_file *file) {
-    struct settings s = {.question = q, .state = view->state, .routing.state = view->state, .file = file};
+                                const struct traefik_file *file, struct aliases *aliases) {
+    struct settings s = {
+        .question = q, .state = view->state, .routing.state = view->state, .file = file, .aliases = aliases};
     s.manages = file && file->aliases->profile.delivery != PROXY_POLLS;
     arena_init(&s.arena, ARENA_BYTES);
     buf_init(&s.text, VALUE_BYTES);
@@ -400,10 +457,10 @@ static void configuration_write(struct json_writer *w, const struct question *q,
         if (state_version(view->state, service->version)->ingress.route_count && !service->removed)
             handover_add(&s.handover, view->state, service, routing_site(&s.routing, service));
     for (const struct service *service = NULL;
-         file && view_goes_on(view, w) && (service = question_service_after(q, view->state, service));)
-        if (has_labels(view->state, service)) aliases_add(file->aliases, routing_site(&s.routing, service));
+         aliases && view_goes_on(view, w) && (service = question_service_after(q, view->state, service));)
+        if (has_labels(view->state, service)) aliases_add(aliases, routing_site(&s.routing, service));
     if (s.manages) own_objects_add(&s);
-    if (s.manages && file) unrouted_add(&s, &file->aliases->profile);
+    if (aliases) check_objects_add(&s);
     for (const struct service *service = NULL;
          view_goes_on(view, w) && (service = question_service_after(q, view->state, service));) {
         if (!has_labels(view->state, service)) continue;
@@ -426,7 +483,12 @@ static void configuration_write(struct json_writer *w, const struct question *q,
 }
 
 void traefik_write(struct json_writer *w, const struct question *q, const struct view *view) {
-    configuration_write(w, q, view, NULL);
+    const struct service *proxy = q->for_own_proxy ? state_cluster_proxy(view->state) : NULL;
+    struct aliases aliases = {0};
+    if (proxy) proxy_profile_read(state_version(view->state, proxy->version)->parsed, &aliases.profile);
+    const bool has_twins = aliases.profile.delivery == PROXY_POLLS && profile_has_twins(&aliases.profile);
+    configuration_write(w, q, view, NULL, has_twins ? &aliases : NULL);
+    aliases_done(&aliases);
 }
 
 /* Traefik runs its files as Go templates, so braces in a key or a value must not reach it as they are. */
@@ -450,7 +512,7 @@ void traefik_file_write(const struct question *q, const struct view *view, const
     buf_init(&json, ret->max);
     json_writer_init(&w, &json);
     json_begin_object(&w);
-    configuration_write(&w, q, view, file);
+    configuration_write(&w, q, view, file, file->aliases);
     json_end_object(&w);
     if (json.failed || !view_goes_on(view, &w))
         ret->failed = true;

@@ -47,7 +47,8 @@ enum certificate_source {
     X(22, debt_wall_ms, U64) /* when all failures will have stopped counting against the hourly limit */               \
     X(23, blind, FLAG)       /* at the last order, the name was not known to reach the cluster */                      \
     X(24, error, TEXT)       /* of the last order, if it failed */                                                     \
-    X(25, requested, FLAG)   /* a user wants the next order now */
+    X(25, requested, FLAG)   /* a user wants the next order now */                                                     \
+    X(26, retired, FLAG)     /* a user has removed the chain, which serves only sites that have no other yet */
 
 struct certificate {
     CERTIFICATE_RECORD(RECORD_FIELD_MEMBER)

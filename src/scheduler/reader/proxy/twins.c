@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "scheduler/reader/proxy/twins.h"
+
+#include <string.h>
+
+#include "wire/overlay/proxy_file.h"
+
+bool profile_has_twins(const struct proxy_profile *profile) {
+    return profile_entry_point(profile, (struct proxy_span){ENTRY_POINT_HTTPS, strlen(ENTRY_POINT_HTTPS)}) != NULL;
+}
+
+static uint64_t hash_add(uint64_t hash, const char *text, size_t len) {
+    const uint64_t parts[] = {hash, hash64_of(text, len)};
+    return hash64_of(parts, sizeof parts);
+}
+
+uint64_t twin_id(const struct proxy_profile *profile, const char *service, const struct proxy_object *router,
+                 const struct router_reading *reading) {
+    if (!profile_has_twins(profile) || reading->is_redundant) return 0;
+    uint64_t id = hash_add((uint8_t)*router->label.protocol, service, strlen(service));
+    id = hash_add(id, router->label.name, router->label.name_len);
+    for (const struct proxy_setting *s = router->settings; s; s = s->next)
+        id = hash_add(id, s->label.value, strlen(s->label.value));
+    return id | 1;
+}
+
+/* Traefik takes the host names of a rule for TLS options, passthrough and orders, even where they cannot match. A twin
+ * must not change those, so its host matchers become others that take the same arguments. */
+static void hostless_rule_print(const struct proxy_object *router, const char *replacement, struct buf *ret) {
+    const char *rule = proxy_object_value(router, "rule"), *copied = rule, *end = rule + router->rule.len;
+    struct rule_token token = {.at = rule};
+    for (rule_token_next(&token); token.kind != RULE_END && token.at < end; rule_token_next(&token)) {
+        if (token.kind != RULE_NAME || !proxy_word_among(token.at, token.len, "Host HostHeader HostSNI")) continue;
+        (void)buf_printf(ret, "%.*s%s", (int)(token.at - copied), copied, replacement);
+        copied = token.at + token.len;
+    }
+    (void)buf_append(ret, copied, (size_t)(end - copied));
+}
+
+/* The router's own rule is in a branch that never matches. For a visitor's request, only the first matcher runs. */
+void twin_rule_print(const struct proxy_object *router, uint64_t id, struct buf *ret) {
+    if (*router->label.protocol == 'h') {
+        (void)buf_printf(ret, "Method(`" TWIN_METHOD "`) && (Path(`/" TWIN_ID_FORMAT "`) || Method(`GET`) && (", id);
+        hostless_rule_print(router, "Method", ret);
+    } else {
+        (void)buf_printf(ret, "HostSNI(`" TWIN_ID_FORMAT TWIN_DOMAIN "`) && (ALPN(`http/1.1`) || (", id);
+        hostless_rule_print(router, "ALPN", ret);
+    }
+    (void)buf_append_str(ret, "))");
+}
