@@ -203,7 +203,7 @@ address_hex() {
 # A packet that the previous holder does not know either comes back with a TTL of 2, and then gets its reset.
 handover_rules_print() {
     cat <<RULES
-table ip floating_ip_$(address_hex %02x) {
+table ip floating_ip_${run##*.} {
     flags owner
     map previous { type iface_index : ipv4_addr; flags dynamic, timeout; timeout 30s; size 64; }
     chain note { delete @previous { iif : ip saddr }; update @previous { iif : ip saddr }; }
@@ -219,7 +219,8 @@ table ip floating_ip_$(address_hex %02x) {
 RULES
 }
 
-# The table belongs to the nft process, which ends with this script, so not even a kill leaves it behind.
+# The table belongs to the nft process, which ends with this script, so not even a kill leaves it behind. Its
+# name is unique, because the previous copy may still be stopping.
 handover_listen() {
     hands_over || return 0
     if handover_rules_print >"$run/handover.nft" && nft --check --file "$run/handover.nft"; then
@@ -298,7 +299,7 @@ CONFIG
 
 # Follows the state changes that keepalived reports, as lines such as: INSTANCE "floating_ip" MASTER 200
 keepalived_run() {
-    local state states holds=false
+    local state states holds=false stops=false
     config_print >"$run/keepalived.conf"
     if $every_host; then
         echo 0 >"$run/priority"
@@ -311,8 +312,14 @@ keepalived_run() {
     keepalived --dont-fork --log-console --no-syslog --vrrp --use-file "$run/keepalived.conf" \
         --pid "$run/keepalived.pid" --vrrp_pid "$run/vrrp.pid" &
     keepalived=$!
-    trap 'handover_announce; kill "$keepalived"' TERM INT
+    # The trap only wakes the loop. A subshell that it started during `read -t` could hang in Bash 5.2.
+    trap 'stops=true; echo >&"$states"' TERM INT
     while kill -0 "$keepalived" 2>/dev/null; do
+        if $stops; then
+            stops=false
+            handover_announce
+            kill "$keepalived" || true
+        fi
         if read -r -t 1 -u "$states" _ _ state _; then
             ready_report
             case $state in
