@@ -126,7 +126,9 @@ static int manifest_stage(struct restic *r) {
     Conclave__Backup__File file = CONCLAVE__BACKUP__FILE__INIT;
     struct buf text;
     buf_init(&text, BACKUP_MANIFEST_MAX);
-    int rc = backup_manifest_print(r->request->manifest, &text, &r->err);
+    Conclave__Backup__Manifest manifest = *r->request->manifest;
+    manifest.generation = r->request->repository->generation;
+    int rc = backup_manifest_print(&manifest, &text, &r->err);
     file.name = BACKUP_FILE_MANIFEST;
     file.content = (ProtobufCBinaryData){.len = text.len, .data = text.data};
     rc = rc ? restic_fail(r, FAILURE(OTHER), "%s", r->err.text) : file_stage(r, &file);

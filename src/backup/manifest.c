@@ -59,9 +59,9 @@ void *backup_message_copy(const ProtobufCMessage *message, struct arena *arena) 
     return copy;
 }
 
-static char *repository_of(const char *role, struct arena *arena) {
+static char *repository_of(const char *generation, const char *role, struct arena *arena) {
     char name[BACKUP_REPOSITORY_NAME_BYTES];
-    (void)backup_repository_name(role, name);
+    (void)backup_generation_name(generation, role, name);
     return arena_strndup(arena, name, strlen(name));
 }
 
@@ -72,11 +72,12 @@ int backup_manifest_print(const Conclave__Backup__Manifest *manifest, struct buf
     arena_init(&arena, BACKUP_MANIFEST_ARENA_BYTES);
     Conclave__Backup__Manifest *copy = backup_message_copy(&manifest->base, &arena);
     for (size_t i = 0; copy && i < copy->n_volumes; i++)
-        copy->volumes[i]->repository = repository_of(copy->volumes[i]->point->role, &arena);
+        copy->volumes[i]->repository = repository_of(copy->generation, copy->volumes[i]->point->role, &arena);
     for (size_t i = 0; copy && i < copy->n_kept_volumes; i++)
-        copy->kept_volumes[i]->volume->repository = repository_of(copy->kept_volumes[i]->volume->point->role, &arena);
+        copy->kept_volumes[i]->volume->repository =
+            repository_of(copy->generation, copy->kept_volumes[i]->volume->point->role, &arena);
     for (size_t i = 0; copy && i < copy->n_images; i++)
-        copy->images[i]->repository = repository_of(copy->images[i]->role, &arena);
+        copy->images[i]->repository = repository_of(copy->generation, copy->images[i]->role, &arena);
     rc = copy ? arena.error : ERR_LIMIT;
     if (!rc) rc = json_print(&copy->base, JSON_LISTS, ret);
     if (!rc) rc = buf_append_byte(ret, '\n');

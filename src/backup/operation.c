@@ -44,7 +44,8 @@ static const struct operation *operation_find(const Conclave__Backup__Request *r
 static void error_complete(struct restic *r, const struct operation *operation) {
     char name[BACKUP_REPOSITORY_NAME_BYTES];
     if (r->failure == FAILURE(NO_RESTIC)) return;
-    (void)backup_repository_name(operation->has_role ? r->request->repository->role : NULL, name);
+    (void)backup_generation_name(r->request->repository->generation,
+                                 operation->has_role ? r->request->repository->role : NULL, name);
     (void)err_wrap(&r->err, "cannot %s repository '%s'", operation->verb, name);
     size_t used = strlen(r->err.text) + sizeof " (...)", len = strlen(r->detail);
     if (len == 0 || used + DETAIL_MIN > sizeof r->err.text) return;

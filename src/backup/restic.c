@@ -96,7 +96,7 @@ static void environment_build(struct restic *r, bool without_key, char *ret[VARI
     const char *path = getenv("PATH");
     char name[BACKUP_REPOSITORY_NAME_BYTES];
     size_t count = 0;
-    (void)backup_repository_name(without_key ? NULL : repository->role, name);
+    (void)backup_generation_name(repository->generation, without_key ? NULL : repository->role, name);
     ret[count++] = restic_format(r, "PATH=%s", path ? path : "/usr/bin:/bin");
     ret[count++] = restic_format(r, "HOME=%s", r->scratch.path);
     ret[count++] = restic_format(r, "TMPDIR=%s", r->scratch.path);

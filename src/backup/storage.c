@@ -25,7 +25,9 @@ void storage_ids_parse(const char *listing, const char *prefix, struct storage_i
 
 static char *path_of(struct restic *r, const char *root, const char *relative) {
     char name[BACKUP_REPOSITORY_NAME_BYTES];
-    return restic_format(r, "%s/%s/%s", root, backup_repository_name(r->request->repository->role, name), relative);
+    return restic_format(r, "%s/%s/%s", root,
+                         backup_generation_name(r->request->repository->generation, r->request->repository->role, name),
+                         relative);
 }
 
 static bool may_continue(const struct restic *r) {
@@ -197,7 +199,8 @@ bool storage_denies_unlocking(struct restic *r) {
     if (r->url.backend != BACKUP_S3 || !storage_list(r, "keys", &keys)) return false;
     buf_init(&output, LISTING_MAX);
     for (size_t i = 0; i < ARRAY_SIZE(roles) && !is_denied; i++) {
-        const char *url = restic_format(r, "%s/%s/locks/%0*d", http_root(r), backup_repository_name(roles[i], name),
+        const char *url = restic_format(r, "%s/%s/locks/%0*d", http_root(r),
+                                        backup_generation_name(r->request->repository->generation, roles[i], name),
                                         BACKUP_SNAPSHOT_DIGITS, 0);
         is_denied = http_request(r, "DELETE", url, &output) == 403;
     }

@@ -238,3 +238,12 @@ const char *backup_repository_name(const char *role, char ret[BACKUP_REPOSITORY_
     (void)snprintf(ret, BACKUP_REPOSITORY_NAME_BYTES, "roles/%s.%.32s", readable, digest);
     return ret;
 }
+
+const char *backup_generation_name(const char *generation, const char *role, char ret[BACKUP_REPOSITORY_NAME_BYTES]) {
+    char plain[BACKUP_REPOSITORY_NAME_BYTES];
+    if (!generation) return backup_repository_name(role, ret);
+    const char *name = role ? strchr(backup_repository_name(role, plain), '/') + 1 : "_cluster";
+    const int len = (int)strspn(generation, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ");
+    (void)snprintf(ret, BACKUP_REPOSITORY_NAME_BYTES, "roles/%.*s.%.90s", len < 4 ? len : 4, generation, name);
+    return ret;
+}

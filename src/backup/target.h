@@ -18,7 +18,7 @@
 
 #define BACKUP_URL_MAX               1024
 #define BACKUP_CREDENTIALS_MAX       (64u << 10) /* packed bytes */
-#define BACKUP_REPOSITORY_NAME_BYTES 96
+#define BACKUP_REPOSITORY_NAME_BYTES 104
 
 enum backup_backend { BACKUP_DIRECTORY, BACKUP_S3, BACKUP_SFTP, BACKUP_REST };
 
@@ -48,5 +48,8 @@ const char *backup_credential(const Conclave__Backup__Credentials *credentials, 
 
 /* Writes and returns "cluster" for a NULL role, and otherwise "roles/NAME", where NAME has no slash. */
 const char *backup_repository_name(const char *role, char ret[BACKUP_REPOSITORY_NAME_BYTES]);
+/* The same for a generation of the recovery key, which may be NULL: "roles/GENERATION._cluster" or
+ * "roles/GENERATION.NAME". The bucket policies and REST servers that permit the other names also permit these. */
+const char *backup_generation_name(const char *generation, const char *role, char ret[BACKUP_REPOSITORY_NAME_BYTES]);
 
 #endif

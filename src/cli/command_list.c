@@ -30,7 +30,8 @@ static const char order[] =
     "log ls tail grep stat export show verify; state show diff; snapshot save ls inspect verify restore; "
     "backup setup run ls status test restore key disable; drill leader machine zone ls show; "
     "operation ls show pause resume cancel; "
-    "recover plan apply; cert ca master agent show; dev up status kill stop pause resume down clean; dev; "
+    "recover plan apply; key rotate show; cert rotate trust bundle ca master agent show; dev up status kill stop pause "
+    "resume down clean; dev; "
     "site ls show set-cert rm-cert renew; proxy up status; completion; manual; ";
 
 const struct verb *command_named(const char *noun, const char *verb) {

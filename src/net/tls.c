@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/buf.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -262,6 +263,7 @@ static int load(struct tls *tls, struct err *err) {
     }
     SSL_CTX_free(tls->context);
     tls->context = context;
+    tls->cas = load_u64(cas);
     tls->self = self;
     tls->expires_wall_s = ends;
     return 0;
@@ -376,6 +378,10 @@ void tls_poll(struct tls *tls, uint64_t mono_ms, bool now) {
     if (changed || now || !tls->failure_logged)
         log_event(LOG_ERROR, "tls_reload_failed", "the previous certificates remain in use: %s", err.text);
     tls->failure_logged = true;
+}
+
+bool tls_is_loaded(const struct tls *tls) {
+    return !tls->failure_logged;
 }
 
 void tls_stats(const struct tls *tls, struct tls_stats *ret) {

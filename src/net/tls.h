@@ -14,7 +14,8 @@
  * certificates, but its clients need none (tls_conn.h).
  *
  * Certificates are read again when their files change. That is checked every TLS_POLL_MS, and at once after SIGHUP. New
- * connections use the new ones, and open ones go on. Files that cannot be used leave the old ones in place, and that is
+ * connections use the new ones. Open ones go on, unless the CA that authenticated their peer is no longer trusted.
+ * Files that cannot be used leave the old ones in place, and that is
  * logged. There is no revocation list: remove the member, or change the CA. Only the links of agents resume
  * sessions (tls_ticket.h).
  *
@@ -107,6 +108,9 @@ const struct tls_identity *tls_self(const struct tls *tls);
 /* Reads the files again if they have changed and TLS_POLL_MS have gone by since the last look, or at once with `now`.
  * Logs what came of it. NULL is allowed. */
 void tls_poll(struct tls *tls, uint64_t mono_ms, bool now);
+
+/* Whether the last attempt to read the files has succeeded. */
+bool tls_is_loaded(const struct tls *tls);
 
 struct tls_stats {
     int64_t expires_s;      /* seconds until the first of our certificates (and the CA's) ends; negative: it has */

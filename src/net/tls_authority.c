@@ -260,6 +260,16 @@ bool tls_authority_signed(const struct tls_authority *ca, const char *pem) {
     return found;
 }
 
+bool tls_key_matches(const char *private_key, const char *pem) {
+    EVP_PKEY *key = key_read(private_key, PEM_read_bio_PrivateKey);
+    X509 *certificate = certificate_read(pem);
+    const bool matches = key && certificate && has_key(certificate, key);
+    X509_free(certificate);
+    EVP_PKEY_free(key);
+    ERR_clear_error();
+    return matches;
+}
+
 static int authority_load(struct tls_authority *ca, const char *bundle_path, const char *key_path, struct err *err) {
     struct stat st;
     int rc = whole_file_read(bundle_path, ca->bundle, sizeof ca->bundle, err);

@@ -59,6 +59,9 @@ int tls_authority_sign(const struct tls_authority *ca, const struct tls_subject 
 /* Whether a CA of the bundle has signed the first certificate in the text. Its times are not checked. */
 bool tls_authority_signed(const struct tls_authority *ca, const char *pem);
 
+/* Whether the first certificate in the text belongs to the private key. */
+bool tls_key_matches(const char *private_key, const char *pem);
+
 /* Sums up whom a process trusts and who signed its certificate, to notice a change of either. It is never 0. */
 uint64_t tls_trust(const char *bundle, uint64_t issuer);
 

@@ -21,6 +21,7 @@ struct tls_conn {
     struct tls_expect expect;
     struct tls_identity peer;
     bool accepted, ready, failed, any_role;
+    uint64_t cas; /* of `tls`, when they last accepted the peer */
     size_t handshake_bytes;
     struct tls_ticket *ticket; /* where the next one goes; NULL: none is awaited */
     const uint8_t *in;         /* received, not yet read; valid inside tls_conn_in only */
@@ -126,6 +127,7 @@ struct tls_conn *tls_conn_new(struct tls *tls, bool accepted, const struct tls_e
         return NULL;
     }
     c->tls = tls;
+    c->cas = tls->cas;
     c->accepted = accepted;
     c->expect = *expect;
     BIO_set_data(bio, c);
@@ -198,6 +200,23 @@ static int failure(struct tls_conn *c, struct err *err) {
     return err_set(err, ERR_PARSE, "TLS: %s", text ? text : "broken");
 }
 
+/* Ends the connection if its peer's CA was removed. A certificate may expire while the connection is open. */
+static int trust_check(struct tls_conn *c, struct err *err) {
+    if (c->cas == c->tls->cas) return 0;
+    X509 *peer = SSL_get0_peer_certificate(c->ssl);
+    X509_STORE_CTX *check = peer ? X509_STORE_CTX_new() : NULL;
+    bool is_trusted = !peer;
+    if (check && X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(c->tls->context), peer,
+                                     SSL_get_peer_cert_chain(c->ssl)) == 1) {
+        X509_STORE_CTX_set_flags(check, X509_V_FLAG_NO_CHECK_TIME);
+        is_trusted = X509_verify_cert(check) == 1;
+    }
+    X509_STORE_CTX_free(check);
+    ERR_clear_error();
+    c->cas = c->tls->cas;
+    return is_trusted ? 0 : err_set(err, ERR_CLOSED, "TLS: the CA of the peer's certificate is no longer trusted");
+}
+
 static int handshake(struct tls_conn *c, struct err *err) {
     ERR_clear_error();
     int rc = SSL_do_handshake(c->ssl);
@@ -249,6 +268,7 @@ int tls_conn_in(struct tls_conn *c, const uint8_t *data, size_t len, struct buf 
         if (rc == 0 && !c->ready && c->handshake_bytes > TLS_HANDSHAKE_BYTES)
             rc = err_set(err, ERR_LIMIT, "TLS: the handshake exceeds %u bytes", TLS_HANDSHAKE_BYTES);
     }
+    if (rc == 0 && c->ready) rc = trust_check(c, err);
     if (rc == 0 && c->ready) rc = decrypt(c, plain, ctx, err);
     if (rc == 0 && c->ready && c->ticket && tls_ticket_keep(c->ticket, c->tls, c->ssl)) c->ticket = NULL;
     if (rc == 0 && out->len > before && out->len > TLS_OUTPUT_BYTES)
@@ -265,9 +285,9 @@ int tls_conn_out(struct tls_conn *c, const uint8_t *data, size_t len, struct buf
     if (c->failed) return err_set(err, ERR_CLOSED, "TLS: connection closed");
     struct buf *before = c->out; /* of a tls_conn_in that is under way around us */
     c->out = out;
-    int rc = 0;
+    int rc = trust_check(c, err);
     size_t records = len / PLAIN_BYTES + 1;
-    if (!buf_reserve(out, len + records * RECORD_OVERHEAD)) rc = err_set(err, ERR_NOMEM, "out of memory");
+    if (rc == 0 && !buf_reserve(out, len + records * RECORD_OVERHEAD)) rc = err_set(err, ERR_NOMEM, "out of memory");
     while (len > 0 && rc == 0) {
         size_t n = 0;
         errors_clear();

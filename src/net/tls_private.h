@@ -22,6 +22,7 @@ struct tls {
     struct tls_identity wanted; /* as given to tls_open */
     struct tls_identity self;
     SSL_CTX *context; /* connections hold their own */
+    uint64_t cas;     /* a hash of the CA file that it was made from */
     int64_t expires_wall_s;
     struct tls_early early; /* of the last load */
     uint64_t polled_ms;

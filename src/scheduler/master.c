@@ -38,6 +38,7 @@
 #include "scheduler/node/region.h"
 #include "scheduler/node/repair_reports.h"
 #include "scheduler/notify/notifier.h"
+#include "scheduler/operations/certs/cert_rotation.h"
 #include "scheduler/operations/operations.h"
 #include "scheduler/operations/roll/host_channel.h"
 #include "scheduler/state/level.h"
@@ -301,6 +302,7 @@ static void master_note(void *ctx, uint64_t id, const uint8_t *data, size_t len)
     if (master_zones_receive(&m->master_zones, id, data, len)) return;
     if (drills_note_take(m->parts.drills, data, len)) return;
     if (host_channel_note_take(m->parts.hosts, id, data, len)) return;
+    if (cert_rotation_note_take(&m->parts, id, data, len)) return;
     if (repair_report_receive(&m->lead, id, data, len)) return;
     if (!agents_note_take(m->parts.agents, id, data, len)) keyring_note_take(m->lead.keyring, id, data, len);
 }

@@ -126,6 +126,13 @@ CONCURRENT = {
         conclave proxy status => 1 not deployed
         conclave proxy up --address 10.0.0.3 => 64 is the address of host3
     """,
+    "rotation": """
+        conclave key rotate --plan => 0 retire the old key
+        conclave key show => 1 No key rotation
+        conclave cert rotate --plan => 0 trust both CAs
+        conclave cert bundle => 0 BEGIN CERTIFICATE
+        conclave cert trust
+    """,
     "drill": """
         conclave drill ls
         conclave drill show 999 => 1 not found

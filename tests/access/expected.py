@@ -139,6 +139,9 @@ admin        409 POST   backups/key,backups/recovery/finish
 admin        409 POST   backups/recovery/start {}
 admin        404 POST   backups/recovery/machines/none,backups/recovery/volumes/999
 inside       409 POST   backups/tests {"role": "private", "stack": "none", "duration_ms": 1}
+admin        200 POST   key-rotations?dry_run=1
+admin        409 POST   key-rotations/recovery-key
+admin        200 POST   ca-rotations?dry_run=1 {}
 view         200 GET    drills
 view         404 GET    drills/999
 admin        400 POST   drills {"kind": "none"}

@@ -323,7 +323,7 @@ class Day:
 
     def replace_the_ca(self) -> None:
         keys, old = self._keys(), self._machine.path("/root/ca.pem").read_text()
-        self._under_load("Replace the CA")
+        self._under_load("Change the CA manually")
         equal(self._keys() & keys, set(), "keys of before")
         self._well(agents=3)
         wait_until("no agent trusts the old CA", 30,

@@ -54,8 +54,14 @@ def repository_name(role: str | None) -> str:
     return f"roles/{readable}.{hashlib.sha256(role.encode()).hexdigest()[:32]}"
 
 
+def repository_of(key: str, role: str | None) -> str:
+    """The ninth group of a rotated key is part of the name."""
+    generation, name = key[40:], repository_name(role)
+    return f"roles/{generation}.{name.partition('/')[2] or '_cluster'}" if generation else name
+
+
 def password(key: str, role: str | None) -> str:
-    return hashlib.sha256(f"{repository_name(role)} {key}".encode()).hexdigest()
+    return hashlib.sha256(f"{repository_of(key, role)} {key}".encode()).hexdigest()
 
 
 class Target:
@@ -89,7 +95,7 @@ class Target:
     def restic(self, key: str, role: str | None, *words) -> str:
         """Runs plain restic on a role's repository, or on the cluster repository if the role is None."""
         env = {"PATH": os.environ["PATH"], "RESTIC_PASSWORD": password(key, role), **self.env,
-               "RESTIC_REPOSITORY": f"{self.restic_url()}/{repository_name(role)}"}
+               "RESTIC_REPOSITORY": f"{self.restic_url()}/{repository_of(key, role)}"}
         done = subprocess.run(["restic", "--no-cache", *words], env=env, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout

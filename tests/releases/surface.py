@@ -220,6 +220,9 @@ class Probes:
             accept = "recover accept-loss --data-dir DIR"
             self.all[f"exit {accept} :", f"json {accept} :"] = lambda: self.command(accept)
             self.route_add("master", "POST", "backups/recovery/start", "{}")
+            self.commands_add("key rotate --plan", "key show;cert rotate --plan;cert trust;cert bundle")
+            for target in "key-rotations?dry_run=1", "key-rotations/recovery-key", "ca-rotations?dry_run=1":
+                self.route_add("master", "POST", target, "{}")
             self.commands_add("backup unpin vault_notes POINT", "backup pin vault_notes POINT;backup cancel vault_notes")
             self.route_add("master", "POST", "volumes/VOLUME/cancel-backup", "{}")
             for method in "PUT", "DELETE":

@@ -2,7 +2,7 @@ add_library(conclave_command_make STATIC ../lib/command_make.c ../lib/command_ra
   ../lib/maintenance_random.c ../lib/volume_random.c ../lib/role_random.c ../lib/network_random.c
   ../lib/secret_random.c ../lib/stack_random.c ../lib/stock_random.c ../lib/stock_draw.c ../lib/batch_random.c
   ../lib/point_random.c ../lib/backup_random.c ../lib/drill_random.c ../lib/deployment_random.c
-  ../lib/certificate_random.c)
+  ../lib/certificate_random.c ../lib/key_random.c)
 target_link_libraries(conclave_command_make PUBLIC conclave_core)
 target_include_directories(conclave_command_make PUBLIC ../lib)
 add_library(conclave_state_world STATIC ../lib/state_world.c ../lib/planner_rig.c ../lib/pool_oracle.c ../lib/pool_players.c
@@ -43,6 +43,7 @@ conclave_test(test_state_builds SOURCES test_state_builds.c LIBS conclave_state_
 conclave_test(test_revisions SOURCES test_revisions.c LIBS conclave_state_world)
 conclave_test(test_bad_days SOURCES test_bad_days.c LIBS conclave_state_world)
 conclave_test(test_order SOURCES test_order.c LIBS conclave_state_world conclave_scheduler)
+conclave_test(test_seal_keys SOURCES test_seal_keys.c LIBS conclave_state_world)
 conclave_test(test_certificate_records SOURCES test_certificate_records.c LIBS conclave_state_world conclave_scheduler)
 conclave_test(test_proxy_frames SOURCES test_proxy_frames.c LIBS conclave_scheduler conclave_agent_network)
 conclave_test(test_image_holds SOURCES test_image_holds.c LIBS conclave_agent_engine)

@@ -8,6 +8,7 @@
 
 #include "backup_random.h"
 #include "certificate_random.h"
+#include "key_random.h"
 #include "deployment_random.h"
 #include "drill_random.h"
 #include "base/rng.h"
@@ -299,6 +300,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     histories_meet(drill_random, met);
     histories_meet(deployment_random, met);
     histories_meet(certificate_random, met);
+    histories_meet(key_random, met);
     assert_all_met(met);
     world_close(&w);
 }

@@ -109,6 +109,7 @@ Applications and compatibility:
                                 failover          cut power to a site behind a floating IP address (see --help)
                                 address_moves     the same with a proxy on every host
                                 proxy_conversion  convert the last release's proxy under load (see --help)
+                                rotations_on_hosts  replace the CA and the keys of four hosts, under traffic
                                 upkeep            reboot and upgrade four hosts, with faults at each step
                                 tenant_nginx      run nginx as a user who is restricted to images
                                 wagtail_site      build Wagtail, serve it over HTTPS and deploy an update

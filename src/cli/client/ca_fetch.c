@@ -13,15 +13,19 @@
 
 static const struct request how = {.timeout_ms = 10000, .unverified = true, .direct = true};
 
-/* The file is in memory, and stays open until the process ends. */
-static int trust(const char *bundle, struct err *err) {
-    char path[32];
+int ca_memory_file(const char *bundle, char ret[CA_MEMORY_PATH_BYTES], struct err *err) {
     int fd = memfd_create("ca", MFD_CLOEXEC);
     if (fd < 0 || write(fd, bundle, strlen(bundle)) != (ssize_t)strlen(bundle))
         return err_sys(err, errno, "cannot store the CA certificate in memory");
-    (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
-    connection_set(&(struct connection){.ca = path});
+    (void)snprintf(ret, CA_MEMORY_PATH_BYTES, "/proc/self/fd/%d", fd);
     return 0;
+}
+
+static int trust(const char *bundle, struct err *err) {
+    char path[CA_MEMORY_PATH_BYTES];
+    int rc = ca_memory_file(bundle, path, err);
+    if (rc == 0) connection_set(&(struct connection){.ca = path});
+    return rc;
 }
 
 int ca_fetch(const char *host_port, const uint8_t hash[16], char ret_bundle[TLS_PEM_MAX], struct err *err) {

@@ -86,6 +86,7 @@ int target_input_open(const struct target_input *input, const char *url, struct 
     if (rc) return rc;
     backup_password(ret->key, NULL, ret->password);
     ret->repository.url = ret->url.text;
+    ret->repository.generation = backup_key_generation(ret->key);
     ret->repository.password = ret->password;
     return 0;
 }

@@ -25,6 +25,10 @@ static bool has_status(const OperationReport *r, const char *status) {
     return r->status && !strcmp(r->status, status);
 }
 
+bool operation_needs_confirmation(const OperationReport *r) {
+    return has_status(r, "needs-confirmation");
+}
+
 int operation_report_show(const struct operation_client *c, const OperationReport *r) {
     if (c->client.o.output == OUTPUT_TABLE)
         operation_report_print(&c->client, r);
@@ -46,8 +50,8 @@ static void progress_report(const OperationReport *r, char last[LINE_BYTES]) {
 
 /* --yes does not answer such a question, because it asks for something that can be done only after the start. */
 static bool is_confirmed(struct operation_client *c, const OperationReport *r) {
-    if (!has_status(r, "needs-confirmation") || !isatty(STDIN_FILENO) || !r->message || !confirm(r->message))
-        return false;
+    if (!operation_needs_confirmation(r)) return false;
+    if (!c->confirms && (!isatty(STDIN_FILENO) || !r->message || !confirm(r->message))) return false;
     if (service_post(&c->client, API(resume_operation, NULL, .number = r->number, .confirm = true), NULL) == 0)
         return true;
     stack_report("%s", c->client.err.text);

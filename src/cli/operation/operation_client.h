@@ -17,6 +17,7 @@ struct operation_client {
     bool plan, yes, detach;
     /* Is called after the plan was accepted, and before the operation starts. May be NULL. */
     int (*on_accepted)(struct operation_client *c);
+    bool confirms; /* on_report has done what the question asks for, so no prompt follows */
     /* Is called for each report while the operation is followed. A result other than 0 ends the command. May be NULL. */
     int (*on_report)(struct operation_client *c, const OperationReport *report);
 };
@@ -32,6 +33,7 @@ struct operation_client {
 int operation_start(struct operation_client *c, const struct api_call *call);
 /* Waits until the operation stops running, and prints its report. */
 int operation_follow(struct operation_client *c, uint64_t number);
+bool operation_needs_confirmation(const OperationReport *report);
 int operation_report_show(const struct operation_client *c, const OperationReport *report);
 /* Like service_client_end, and explains a feature level that is too low. */
 int operation_client_end(struct operation_client *c, int rc);

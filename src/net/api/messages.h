@@ -18,6 +18,7 @@
 #include "conclave/output.pb-c.h"
 #include "conclave/point_api.pb-c.h"
 #include "conclave/recovery_api.pb-c.h"
+#include "conclave/rotation.pb-c.h"
 #include "conclave/roles.pb-c.h"
 #include "conclave/roll_api.pb-c.h"
 #include "conclave/secrets.pb-c.h"

@@ -103,6 +103,12 @@ void agents_forgotten(struct agents *a, uint32_t agent);
 
 /* Whether the agent was welcomed in this term and its link is open. */
 bool agents_here(const struct agents *a, uint32_t agent);
+enum agent_trust {
+    AGENT_TRUST_UNKNOWN, /* it is not here, or does not renew its certificate */
+    AGENT_TRUST_BEHIND,
+    AGENT_TRUST_CURRENT /* it trusts the same CAs as this master, and the same one has signed both certificates */
+};
+enum agent_trust agents_trust(const struct agents *a, uint32_t agent);
 /* For how long no master has heard the active agent. This master must be current. */
 uint64_t agents_silence_ms(struct agents *a, uint32_t agent);
 /* Why the agent does no work although it answers; AGENT_STALL_NONE if it works or is just silent. */

@@ -2,6 +2,8 @@
 #include "scheduler/agents/backup_frames.h"
 
 #include "scheduler/agents/points.h"
+#include "scheduler/state/backups/backups.h"
+#include "services/spec/authority.h"
 #include "wire/protobuf.h"
 
 #define REPORT_ORDERS_MAX 64
@@ -22,9 +24,16 @@ void agents_backup_report(struct agents *a, uint32_t agent, const uint8_t *paylo
     if (report && a->backup_report_take) a->backup_report_take(a->backup_ctx, agent, report);
 }
 
+/* Generations came with the same release as this capability. */
+bool agent_knows_key_generations(const struct agent *agent) {
+    return agent->capabilities & CAPABILITY_SERVES_PROXY;
+}
+
 bool agents_can_back_up(struct agents *a, uint32_t agent) {
     const struct volume_job_scene scene = agents_point_scene(a);
     const struct agent *record = state_agent(scene.state, agent);
+    const struct backup_target *target = state_backup_target(scene.state);
+    if (record && target && *target->generation && !agent_knows_key_generations(record)) return false;
     return record && scene.reporter_of(scene.ctx, record).connected;
 }
 

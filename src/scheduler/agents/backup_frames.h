@@ -12,6 +12,8 @@ typedef void (*agents_backup_report_take)(void *ctx, uint32_t agent, const Concl
 void agents_on_backup_report(struct agents *a, agents_backup_report_take take, void *ctx);
 void agents_backup_report(struct agents *a, uint32_t agent, const uint8_t *payload, size_t len, struct arena *arena);
 
+/* An older agent would write to the repositories of the first recovery key. */
+bool agent_knows_key_generations(const struct agent *agent);
 /* Whether the agent is connected, supports backups, and is not blocked by its disk. */
 bool agents_can_back_up(struct agents *a, uint32_t agent);
 /* Both add the fence. They drop the frame if the agent is not connected. */

@@ -91,6 +91,12 @@ bool agents_certificate_behind(const struct agents *a, const struct agent_link *
     return l->state == LINK_WELCOME && l->trust && a->issuer->ca && l->trust != a->issuer->ca->trust;
 }
 
+enum agent_trust agents_trust(const struct agents *a, uint32_t agent) {
+    const struct agent_link *l = agents_link_here(a, agent);
+    if (!l || !l->trust || !a->issuer || !a->issuer->ca) return AGENT_TRUST_UNKNOWN;
+    return l->trust == a->issuer->ca->trust ? AGENT_TRUST_CURRENT : AGENT_TRUST_BEHIND;
+}
+
 void agents_certificate_remind(struct agents *a, struct agent_link *l) {
     Conclave__Link__CertificateNew reminder = CONCLAVE__LINK__CERTIFICATE_NEW__INIT;
     if (agents_certificate_behind(a, l))

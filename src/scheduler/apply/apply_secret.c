@@ -9,6 +9,7 @@
 #include "scheduler/apply/services/apply_stacks.h"
 #include "scheduler/state/authors.h"
 #include "scheduler/state/bounds.h"
+#include "scheduler/state/keys/seal_keys.h"
 #include "services/spec/stored_spec.h"
 
 struct follower { /* a service, and its wanted specification with the new version of the secret */
@@ -139,6 +140,7 @@ enum outcome_code prepared_secret_apply(struct apply *a, const Conclave__Log__Se
                                         struct prepared_puts *prepared) {
     const char *fault = secret_fields_fault(a->state, c->role, c->name, c->kind, c->sealed.len);
     if (fault || c->key_id.len != 16) return apply_refuse(a, "%s", fault ? fault : "The key ID must be 16 bytes");
+    if (!seal_key_is_usable(a->state, c->key_id.data)) return apply_refuse(a, SEAL_KEY_OUTDATED);
     const struct secret *before = state_secret(a->state, c->role, c->name, 0);
     if (c->version != (before ? before->version : 0) + !c->again || c->version > UINT32_MAX || (c->again && !before)) {
         (void)apply_refuse(a, "%s was modified by another request: try again", c->name);

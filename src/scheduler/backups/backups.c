@@ -130,6 +130,11 @@ int backups_check(struct backups *b, uint64_t id, const char *url, const Conclav
     return target_check_poll(&b->check, id, url, secrets, ret, err);
 }
 
+int backups_check_new_key(struct backups *b, uint64_t id, const Conclave__Log__BackupSecrets *secrets,
+                          const struct backup_check **ret, struct err *err) {
+    return target_check_poll(&b->check, id, NULL, secrets, ret, err);
+}
+
 const char *backups_image_error(const struct backups *b, const struct image *image) {
     return image_restores_error(&b->images, image);
 }

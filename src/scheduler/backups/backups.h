@@ -47,5 +47,8 @@ struct backup_check {
  * ERR_BUSY: another check is running. ERR_INVALID: the target is malformed, or this cluster is a rehearsal. */
 int backups_check(struct backups *b, uint64_t id, const char *url, const Conclave__Log__BackupSecrets *secrets,
                   const struct backup_check **ret, struct err *err);
+/* The same for the current URL with a new recovery key. It creates the cluster repository of that key's generation. */
+int backups_check_new_key(struct backups *b, uint64_t id, const Conclave__Log__BackupSecrets *secrets,
+                          const struct backup_check **ret, struct err *err);
 
 #endif

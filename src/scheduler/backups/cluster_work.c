@@ -55,6 +55,18 @@ static void file_add(Request *request, const char *name, const char *path, struc
     request->files[request->n_files++] = file;
 }
 
+/* The file on the disk is not copied, because it may receive a staged key at any time. */
+static void keys_file_add(Request *request, const struct keyring *ring, struct arena *arena) {
+    Conclave__Backup__File *file = ARENA_MESSAGE(arena, Conclave__Backup__File, CONCLAVE__BACKUP__FILE__INIT);
+    char *text = arena_alloc(arena, KEYS_TEXT_BYTES);
+    if (!file || !text || !request->files) return;
+    keyring_export(ring, text);
+    file->name = (char *)BACKUP_FILE_SECRET_KEY;
+    file->has_content = true;
+    file->content = (ProtobufCBinaryData){strlen(text), (uint8_t *)text};
+    request->files[request->n_files++] = file;
+}
+
 /* The state is passed as a descriptor, because the master may replace its snapshot file at any time. */
 static void write_request_fill(struct cluster_work *work, Request *request) {
     const struct master_config *config = work->context->lead->config;
@@ -63,8 +75,7 @@ static void write_request_fill(struct cluster_work *work, Request *request) {
     request->files = arena_alloc(&work->arena, FILES_MAX * sizeof(void *));
     (void)snprintf(path, sizeof path, "/proc/self/fd/%d", BACKUP_WORKER_FD);
     file_add(request, BACKUP_FILE_STATE, path, &work->arena);
-    (void)snprintf(path, sizeof path, "%s/" DISK_KEY_FILE, config->replica.data_dir);
-    file_add(request, BACKUP_FILE_SECRET_KEY, path, &work->arena);
+    keys_file_add(request, work->context->lead->keyring, &work->arena);
     file_add(request, BACKUP_FILE_CA, config->tls.ca, &work->arena);
     file_add(request, BACKUP_FILE_CA_KEY, config->ca_key, &work->arena);
 }

@@ -147,7 +147,7 @@ static int check_start(struct target_check *check, const char *url, const Concla
     check->expects_backups = cluster_backup_after(state, NULL) != NULL;
     /* The current target may only be unmounted, so it is never created again. */
     const struct backup_target *current = state_backup_target(state);
-    check->is_current = current && !strcmp(current->url, url);
+    check->is_current = current && !strcmp(current->url, url) && !check->has_new_key;
     request.operation = check->is_current ? WORKER_OPERATION(LIST) : WORKER_OPERATION(INIT);
     request.has_check_locks = request.check_locks = true;
     request.repository = backup_repository_make(url, secrets, CLUSTER_REPOSITORY, &check->arena);
@@ -164,7 +164,8 @@ int target_check_poll(struct target_check *check, uint64_t id, const char *url,
         if (check->id && !check->result.done && now_ms < check->polled_ms + ABANDONED_MS)
             return err_set(err, ERR_BUSY, "another backup setup is in progress: try again shortly");
         target_check_clear(check);
-        int rc = check_start(check, url, secrets, err);
+        check->has_new_key = !url;
+        int rc = check_start(check, url ? url : state_backup_target(check->context->lead->state)->url, secrets, err);
         if (rc) return rc;
         check->id = id;
     }

@@ -13,6 +13,7 @@ struct target_check {
     uint64_t polled_ms, followers_due_ms;
     bool expects_backups; /* the state listed cluster backups when the check began */
     bool is_current;      /* the cluster already uses this URL */
+    bool has_new_key;     /* for the current URL, where its repositories do not exist yet */
     struct arena arena;
     Conclave__Backup__Repository *repository;
     struct backup_worker *worker;
@@ -22,6 +23,7 @@ struct target_check {
 
 void target_check_init(struct target_check *check, struct backup_context *context);
 void target_check_clear(struct target_check *check);
+/* A NULL `url` is for backups_check_new_key. */
 int target_check_poll(struct target_check *check, uint64_t id, const char *url,
                       const Conclave__Log__BackupSecrets *secrets, const struct backup_check **ret, struct err *err);
 void target_check_assign(struct target_check *check, uint64_t now_ms, struct assignments *ret);

@@ -4,13 +4,12 @@
 #include <string.h>
 
 #include "backup/key.h"
+#include "scheduler/state/keys/sealed_walk.h"
 #include "wire/protobuf.h"
-
-#define SEAL_NAME "backup_target"
 
 int backup_secrets_seal(const struct key *key, const Conclave__Log__BackupSecrets *secrets, struct arena *arena,
                         Conclave__Log__BackupTargetSet *command, struct err *err) {
-    const struct seal_label label = {.role = SECRET_OF_CLUSTER, .name = SEAL_NAME, .kind = SECRET_KIND_SECRET};
+    const struct seal_label label = {.role = SECRET_OF_CLUSTER, .name = SEALED_BACKUP_NAME, .kind = SECRET_KIND_SECRET};
     size_t len = conclave__log__backup_secrets__get_packed_size(secrets);
     uint8_t *plain = arena_alloc(arena, len), *sealed = arena_alloc(arena, len + SECRET_SEAL_BYTES);
     uint8_t *id = arena_alloc(arena, sizeof key->id);
@@ -19,15 +18,16 @@ int backup_secrets_seal(const struct key *key, const Conclave__Log__BackupSecret
     key_seal(key, &label, plain, conclave__log__backup_secrets__pack(secrets, plain), sealed);
     explicit_bzero(plain, len);
     memcpy(id, key->id, sizeof key->id);
+    command->generation = backup_key_generation(secrets->key);
     command->key_id = (ProtobufCBinaryData){sizeof key->id, id};
     command->sealed = (ProtobufCBinaryData){len + SECRET_SEAL_BYTES, sealed};
     return 0;
 }
 
-static int sealed_open(const struct keys *keys, const uint8_t key_id[16], struct bytes sealed, struct arena *arena,
-                       Conclave__Log__BackupSecrets **ret, struct err *err) {
+int backup_secrets_unseal(const struct keys *keys, const uint8_t key_id[16], struct bytes sealed, struct arena *arena,
+                          Conclave__Log__BackupSecrets **ret, struct err *err) {
     struct secret secret = {.role = (char *)SECRET_OF_CLUSTER,
-                            .name = (char *)SEAL_NAME,
+                            .name = (char *)SEALED_BACKUP_NAME,
                             .kind = (char *)SECRET_KIND_SECRET,
                             .sealed = sealed};
     const size_t len = secret_bytes(&secret);
@@ -48,13 +48,13 @@ static int sealed_open(const struct keys *keys, const uint8_t key_id[16], struct
 
 int backup_secrets_open(const struct keys *keys, const struct backup_target *target, struct arena *arena,
                         Conclave__Log__BackupSecrets **ret, struct err *err) {
-    return sealed_open(keys, target->key_id, target->sealed, arena, ret, err);
+    return backup_secrets_unseal(keys, target->key_id, target->sealed, arena, ret, err);
 }
 
 const char *backup_reserved_key(const struct keys *keys, const struct state *state, struct arena *arena) {
     const struct backup_repository *r = state_backup_repository(state, CLUSTER_REPOSITORY);
     Conclave__Log__BackupSecrets *secrets = NULL;
-    if (!r || !r->reserved.len || sealed_open(keys, r->reserved_key_id, r->reserved, arena, &secrets, NULL))
+    if (!r || !r->reserved.len || backup_secrets_unseal(keys, r->reserved_key_id, r->reserved, arena, &secrets, NULL))
         return NULL;
     return secrets->key;
 }
@@ -68,6 +68,7 @@ Conclave__Backup__Repository *backup_repository_make(const char *url, const Conc
     repository->url = (char *)url;
     repository->role = *role ? (char *)role : NULL;
     repository->credentials = secrets->credentials;
+    repository->generation = backup_key_generation(secrets->key);
     repository->password = password;
     backup_password(secrets->key, repository->role, password);
     return repository;

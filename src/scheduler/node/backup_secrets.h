@@ -7,11 +7,14 @@
 #include "scheduler/state/backups/backups.h"
 #include "wire/arena.h"
 
-/* Sets `key_id` and `sealed` in the command. */
+/* Sets `key_id`, `sealed` and `generation` in the command. */
 int backup_secrets_seal(const struct key *key, const Conclave__Log__BackupSecrets *secrets, struct arena *arena,
                         Conclave__Log__BackupTargetSet *command, struct err *err);
 int backup_secrets_open(const struct keys *keys, const struct backup_target *target, struct arena *arena,
                         Conclave__Log__BackupSecrets **ret, struct err *err);
+/* Opens what backup_secrets_seal has made. */
+int backup_secrets_unseal(const struct keys *keys, const uint8_t key_id[16], struct bytes sealed, struct arena *arena,
+                          Conclave__Log__BackupSecrets **ret, struct err *err);
 /* Returns the recovery key that an unfinished first setup has reserved, or NULL. */
 const char *backup_reserved_key(const struct keys *keys, const struct state *state, struct arena *arena);
 

@@ -86,6 +86,10 @@ bool issuer_tick(struct issuer *issuer, const struct master_config *config, cons
     return changed;
 }
 
+void issuer_files_changed(struct issuer *issuer) {
+    issuer->looked_ms = 0;
+}
+
 void issuer_alarms(const struct issuer *issuer, struct alarms *ret) {
     if (issuer->failure.code)
         alarms_add(ret, "RENEWAL_FAILS", 0, "fix the CA files, or copy ca.pem and ca.key from another master",

@@ -24,6 +24,8 @@ void issuer_done(struct issuer *issuer);
  * key and certificate at once. Returns true if the TLS files have changed. */
 bool issuer_tick(struct issuer *issuer, const struct master_config *config, const char *http_names, uint64_t now_ms,
                  bool now);
+/* Makes the next tick read the files. */
+void issuer_files_changed(struct issuer *issuer);
 void issuer_alarms(const struct issuer *issuer, struct alarms *ret);
 
 #endif

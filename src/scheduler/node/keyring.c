@@ -16,6 +16,7 @@
 #include "base/rng.h"
 #include "conclave/secrets.pb-c.h"
 #include "consensus/log/disk_file.h"
+#include "scheduler/state/keys/seal_keys.h"
 #include "wire/protobuf.h"
 #include "scheduler/state/batches/environment.h"
 #include "scheduler/state/sites/certificates.h"
@@ -32,6 +33,7 @@ struct holder { /* another master, as its last note was */
     uint64_t id;
     uint32_t held;       /* bit i: it has keys.items[i] */
     uint64_t lacking_ms; /* since when it is connected without all of them; 0: it is not */
+    bool has_retired;    /* its file has a retired key */
 };
 
 struct keyring {
@@ -39,6 +41,7 @@ struct keyring {
     char path[PATH_MAX], lock[PATH_MAX];
     struct keys keys;
     struct err failure; /* of the file; code 0: none */
+    bool has_retired;   /* the file has a retired key, because it cannot be rewritten */
     struct holder holders[REPLICA_MEMBERS_MAX];
     unsigned holder_count;
     uint64_t begun_ms, ask_ms, look_ms;
@@ -62,24 +65,60 @@ static int failure_note(struct keyring *ring, int rc, const struct err *err) {
     return rc;
 }
 
-/* Makes file and memory the union of both and of `more`. A file that cannot be read is left as it is, because it may
- * have the only copy of a key. */
+/* Removes the keys in that phase, and returns a bit for each of their former positions. */
+static uint32_t keys_filter(struct keys *keys, const struct state *state, enum seal_key_phase phase) {
+    uint32_t removed = 0;
+    unsigned kept = 0;
+    for (unsigned i = 0; i < keys->count; i++) {
+        if (seal_key_phase(state, keys->items[i].id) == phase)
+            removed |= 1u << i;
+        else
+            keys->items[kept++] = keys->items[i];
+    }
+    explicit_bzero(keys->items + kept, (keys->count - kept) * sizeof *keys->items);
+    keys->count = kept;
+    return removed;
+}
+
+static void retired_keys_forget(struct keyring *ring) {
+    const uint32_t removed = keys_filter(&ring->keys, ring->lead->state, SEAL_KEY_RETIRED);
+    if (!removed) return;
+    for (struct holder *h = ring->holders; h < ring->holders + ring->holder_count; h++) {
+        uint32_t held = 0;
+        for (unsigned i = 0, kept = 0; i < KEYS_MAX; i++)
+            if (!(removed >> i & 1)) held |= (h->held >> i & 1) << kept++;
+        h->has_retired |= (h->held & removed) != 0;
+        h->held = held;
+    }
+    ring->has_retired = true;
+    ring->look_ms = 0;
+    /* The next snapshot has no value that the retired key opens. */
+    if (ring->lead->replica) replica_snapshot_wanted(ring->lead->replica, state_applied_index(ring->lead->state));
+}
+
+/* Makes file and memory the union of both and of `more`, without retired keys. A file that cannot be read is
+ * left as it is, because it may have the only copy of a key. */
 static int keys_merge(struct keyring *ring, const ProtobufCBinaryData *more, size_t count) {
+    retired_keys_forget(ring);
     struct keys stored = {0}, all = ring->keys;
     struct err err = {0};
     int rc = keys_load(&stored, ring->path, &err);
     if (rc == ERR_NOT_FOUND) rc = 0;
+    const bool has_retired = keys_filter(&stored, ring->lead->state, SEAL_KEY_RETIRED) != 0;
     for (unsigned i = 0; i < stored.count; i++)
         if (!keys_add(&all, stored.items[i].bytes))
             rc = err_set(&err, ERR_LIMIT, "loading %.150s would exceed the limit of %d keys", ring->path, KEYS_MAX);
     ring->keys = all;
     for (size_t i = 0; i < count; i++)
         if (more[i].len == SEAL_KEY_BYTES) (void)keys_add(&all, more[i].data);
-    if (rc == 0 && all.count > stored.count) /* A directory that somebody has emptied stays empty. */
+    (void)keys_filter(&all, ring->lead->state, SEAL_KEY_RETIRED);
+    if (rc == 0 && (all.count > stored.count || has_retired)) /* A directory that somebody has emptied stays empty. */
         rc = access(ring->lock, F_OK) ? err_set(&err, ERR_IO, "the data directory is missing")
                                       : keys_save(&all, ring->path, &err);
     if (rc == 0 && all.count > ring->keys.count) log_event(LOG_INFO, "secret_key_stored", "file=%s", ring->path);
+    if (rc == 0 && has_retired) log_event(LOG_INFO, "secret_key_retired", "file=%s", ring->path);
     if (rc == 0) ring->keys = all;
+    ring->has_retired = rc != 0 && (has_retired || ring->has_retired);
     explicit_bzero(&stored, sizeof stored);
     explicit_bzero(&all, sizeof all);
     return failure_note(ring, rc, &err);
@@ -145,6 +184,19 @@ bool keyring_owes(const struct keyring *ring, uint64_t id) {
     return ring && held_by(ring, id) != all_keys(ring);
 }
 
+bool keyring_is_held(const struct keyring *ring, uint64_t id, const uint8_t key_id[16]) {
+    const struct key *key = keys_find(&ring->keys, key_id);
+    return key && (held_by(ring, id) >> (key - ring->keys.items) & 1);
+}
+
+bool keyring_has_retired(const struct keyring *ring, uint64_t id) {
+    const struct holder *holder = holder_find(ring, id);
+    for (unsigned i = 0; i < ring->keys.count; i++)
+        if (seal_key_phase(ring->lead->state, ring->keys.items[i].id) == SEAL_KEY_RETIRED) return true;
+    if (id == ring->lead->config->replica.node_id) return ring->has_retired;
+    return !holder || !holder->held || holder->has_retired;
+}
+
 /* `wanted` has a bit for each key that is sent itself. */
 static void note_send(struct keyring *ring, uint64_t id, uint32_t wanted, uint32_t answers) {
     Conclave__Secrets__KeyNote note = CONCLAVE__SECRETS__KEY_NOTE__INIT;
@@ -202,34 +254,61 @@ uint64_t secrets_lost(const struct state *state, const struct keys *keys, const 
 
 /* Right after its start, a master does not take a key for lost. */
 static bool keys_may_arrive(const struct keyring *ring) {
-    return clock_mono_ms() < ring->begun_ms + ARRIVAL_MS && secrets_lost(ring->lead->state, &ring->keys, NULL) > 0;
+    const struct seal_key *current = seal_key_in(ring->lead->state, SEAL_KEY_CURRENT);
+    if (clock_mono_ms() >= ring->begun_ms + ARRIVAL_MS) return false;
+    return (current && !keys_find(&ring->keys, current->id)) || secrets_lost(ring->lead->state, &ring->keys, NULL) > 0;
 }
 
-/* All masters prefer the same key, in whatever order they have got theirs. */
-static unsigned key_preferred(const struct keyring *ring) {
-    const struct secret *oldest = state_secret_next(ring->lead->state, 0);
-    const struct key *key = oldest ? keys_find(&ring->keys, oldest->key_id) : NULL;
-    return key ? (unsigned)(key - ring->keys.items) : 0;
+/* All masters prefer the same key, in whatever order they have got theirs. Returns NULL if none may seal. */
+static const struct key *key_preferred(const struct keyring *ring) {
+    const struct state *state = ring->lead->state;
+    const struct seal_key *current = seal_key_in(state, SEAL_KEY_CURRENT);
+    const struct secret *oldest = state_secret_next(state, 0);
+    const struct key *key = current ? keys_find(&ring->keys, current->id) : NULL;
+    if (key) return key;
+    key = oldest ? keys_find(&ring->keys, oldest->key_id) : NULL;
+    if (key && seal_key_phase(state, key->id) == SEAL_KEY_UNLISTED) return key;
+    for (key = ring->keys.items; key < ring->keys.items + ring->keys.count; key++)
+        if (seal_key_phase(state, key->id) == SEAL_KEY_UNLISTED) return key;
+    return NULL;
 }
 
 static bool is_settled(const struct keyring *ring) {
-    return !keys_may_arrive(ring) && (ring->keys.count == 0 || majority_holds(ring, key_preferred(ring)));
+    const struct key *key = key_preferred(ring);
+    return !keys_may_arrive(ring) && (!key || majority_holds(ring, (unsigned)(key - ring->keys.items)));
+}
+
+int keyring_add(struct keyring *ring, const struct key *key, struct err *err) {
+    if (keys_merge(ring, &(ProtobufCBinaryData){sizeof key->bytes, (uint8_t *)(uintptr_t)key->bytes}, 1) != 0)
+        return err_set(err, ERR_IO, "%s", ring->failure.text);
+    if (!keys_find(&ring->keys, key->id))
+        return err_set(err, ERR_LIMIT, "%.150s already has %d keys", ring->path, KEYS_MAX);
+    holders_ask(ring, true, clock_mono_ms());
+    return 0;
+}
+
+void keyring_export(const struct keyring *ring, char ret[KEYS_TEXT_BYTES]) {
+    struct keys keys = ring->keys;
+    (void)keys_filter(&keys, ring->lead->state, SEAL_KEY_STAGED);
+    (void)keys_filter(&keys, ring->lead->state, SEAL_KEY_RETIRED);
+    keys_print(&keys, ret);
+    explicit_bzero(&keys, sizeof keys);
 }
 
 int keyring_sealer(struct keyring *ring, const struct key **ret, struct err *err) {
-    if (ring->keys.count == 0 && !keys_may_arrive(ring) && keys_merge(ring, NULL, 0) == 0 && ring->keys.count == 0) {
+    if (!key_preferred(ring) && !keys_may_arrive(ring) && keys_merge(ring, NULL, 0) == 0 && !key_preferred(ring)) {
         uint8_t bytes[SEAL_KEY_BYTES];
         random_bytes(bytes, sizeof bytes);
         if (keys_merge(ring, &(ProtobufCBinaryData){sizeof bytes, bytes}, 1) == 0)
             holders_ask(ring, true, clock_mono_ms());
         explicit_bzero(bytes, sizeof bytes);
     }
-    if (ring->keys.count == 0 && ring->failure.code)
+    if (!key_preferred(ring) && ring->failure.code)
         return err_set(err, ERR_IO, "The leader cannot store the secrets encryption key: %.180s", ring->failure.text);
-    if (ring->keys.count == 0 || !is_settled(ring))
+    if (!key_preferred(ring) || !is_settled(ring))
         return err_set(err, ERR_BUSY,
                        "The secrets encryption key has not been replicated to a majority of the masters: try again");
-    *ret = &ring->keys.items[key_preferred(ring)];
+    *ret = key_preferred(ring);
     return 0;
 }
 
@@ -251,14 +330,19 @@ static void waiters_wake(struct keyring *ring, uint64_t now_ms) {
 
 static void note_follow(struct keyring *ring, uint64_t id, const Conclave__Secrets__KeyNote *note) {
     struct holder *holder = holder_find(ring, id);
-    unsigned before = ring->keys.count;
     uint32_t held = 0;
+    bool has_retired = false;
+    retired_keys_forget(ring);
+    const unsigned before = ring->keys.count;
     if (note->n_keys) (void)keys_merge(ring, note->keys, note->n_keys);
     for (size_t i = 0; i < note->n_held; i++) {
         const struct key *key = note->held[i].len == 16 ? keys_find(&ring->keys, note->held[i].data) : NULL;
         if (key) held |= 1u << (key - ring->keys.items);
+        has_retired |=
+            note->held[i].len == 16 && seal_key_phase(ring->lead->state, note->held[i].data) == SEAL_KEY_RETIRED;
     }
     if (holder) holder->held = held;
+    if (holder) holder->has_retired = has_retired;
     bool news = note->answers == ANSWERS_MAX || ring->keys.count > before || held != all_keys(ring);
     if (news && note->answers > 0 && note->answers <= ANSWERS_MAX)
         note_send(ring, id, all_keys(ring) & ~held, note->answers - 1);
@@ -274,10 +358,12 @@ void keyring_note_take(struct keyring *ring, uint64_t id, const uint8_t *data, s
 }
 
 void keyring_tick(struct keyring *ring, uint64_t now_ms) {
+    retired_keys_forget(ring);
     bool looks = now_ms >= ring->look_ms;
     if (looks) ring->look_ms = now_ms + LOOK_MS;
-    if (looks && (ring->keys.count || ring->failure.code || state_secret_count(ring->lead->state) ||
-                  state_environment_count(ring->lead->state) || state_has_certificates(ring->lead->state)))
+    if (looks &&
+        (ring->keys.count || ring->has_retired || ring->failure.code || state_secret_count(ring->lead->state) ||
+         state_environment_count(ring->lead->state) || state_has_certificates(ring->lead->state)))
         (void)keys_merge(ring, NULL, 0);
     if (ring->keys.count && (looks || now_ms >= ring->ask_ms)) {
         ring->ask_ms = now_ms + ASK_MS;

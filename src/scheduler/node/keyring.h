@@ -4,7 +4,8 @@
  * The keys are a file in the data directory, and never enter the log. So each master that has some tells the others
  * their ids, learns from the answer what is missing there, and sends that. A master names a key only once it is on its
  * disk. Nothing is sealed with a key until a majority has named it, and a new master gets no vote without the keys. The
- * file is read again every few seconds, so an operator may put a saved key there. */
+ * file is read again every few seconds, so an operator may put a saved key there. A key that the log has retired is
+ * deleted from the file, wherever it comes from (state/keys/seal_keys.h). */
 #ifndef CONCLAVE_SCHEDULER_NODE_KEYRING_H
 #define CONCLAVE_SCHEDULER_NODE_KEYRING_H
 
@@ -27,6 +28,15 @@ void keyring_note_take(struct keyring *ring, uint64_t id, const uint8_t *data, s
 const struct keys *keyring_keys(const struct keyring *ring);
 /* Whether that other master may still lack one of this master's keys. */
 bool keyring_owes(const struct keyring *ring, uint64_t id);
+
+/* Whether that other master has this key, as far as it has reported. */
+bool keyring_is_held(const struct keyring *ring, uint64_t id, const uint8_t key_id[16]);
+/* Whether the file of that master, which may be this one, may still have a retired key. */
+bool keyring_has_retired(const struct keyring *ring, uint64_t id);
+/* Stores a new key, and sends it to the other masters. */
+int keyring_add(struct keyring *ring, const struct key *key, struct err *err);
+/* Writes the text of a key file for a backup. It omits a staged key, which the old recovery key must not reveal. */
+void keyring_export(const struct keyring *ring, char ret[KEYS_TEXT_BYTES]);
 
 /* Returns the key to seal with, and makes one if there is none. ERR_BUSY: the other masters have to answer first.
  * ERR_IO: the key cannot be written. */

@@ -107,13 +107,19 @@ int keys_load(struct keys *keys, const char *path, struct err *err) {
     return rc;
 }
 
-int keys_save(const struct keys *keys, const char *path, struct err *err) {
-    char text[KEYS_TEXT_BYTES] = FILE_HEAD, *at = text + strlen(text);
+void keys_print(const struct keys *keys, char ret[KEYS_TEXT_BYTES]) {
+    char *at = stpcpy(ret, FILE_HEAD);
     for (unsigned i = 0; i < keys->count; i++, at += 2 * SEAL_KEY_BYTES + 1) {
         hex16_text(keys->items[i].bytes, at);
         hex16_text(keys->items[i].bytes + 16, at + 32);
         at[2 * SEAL_KEY_BYTES] = '\n';
     }
+    *at = '\0';
+}
+
+int keys_save(const struct keys *keys, const char *path, struct err *err) {
+    char text[KEYS_TEXT_BYTES];
+    keys_print(keys, text);
     int rc = whole_file_write(path, 0600, text, err);
     explicit_bzero(text, sizeof text);
     return rc;

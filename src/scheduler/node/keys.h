@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The keys that seal secrets, their file, and AES-256-GCM under them.
  *
- * A cluster usually has one key. It gets another one when a secret is set while the first is lost. The file has one key
- * in each line, as 64 hexadecimal digits, so two files are merged by appending one to the other. */
+ * A cluster usually has one key. It gets another one when a secret is set while the first is lost, and during a
+ * rotation. The file has one key in each line, as 64 hexadecimal digits, so two files are merged by appending one to
+ * the other. */
 #ifndef CONCLAVE_SCHEDULER_NODE_KEYS_H
 #define CONCLAVE_SCHEDULER_NODE_KEYS_H
 
@@ -33,6 +34,7 @@ const struct key *keys_find(const struct keys *keys, const uint8_t id[16]); /* o
 int keys_parse(struct keys *keys, const char *text, struct err *err);
 /* The same for a file. ERR_NOT_FOUND: there is none. */
 int keys_load(struct keys *keys, const char *path, struct err *err);
+void keys_print(const struct keys *keys, char ret[KEYS_TEXT_BYTES]);
 int keys_save(const struct keys *keys, const char *path, struct err *err);
 
 /* Returns a secret of the version whose key is missing, or NULL. */

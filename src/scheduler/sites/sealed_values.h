@@ -6,12 +6,9 @@
 
 #include "conclave/log.pb-c.h"
 #include "scheduler/node/keyring.h"
+#include "scheduler/state/keys/sealed_walk.h"
 #include "scheduler/state/sites/certificates.h"
 #include "wire/arena.h"
-
-#define SEALED_SITE_KEY    "site_key"
-#define SEALED_DNS_HOOK    "dns_hook"
-#define SEALED_ACCOUNT_KEY "acme_key" /* its name is "" */
 
 struct value_label {
     const char *kind, *name;

@@ -156,6 +156,10 @@
     X(cluster_op_begin, ClusterOpBegin, 6)                                                                             \
     X(cluster_op_step, ClusterOpStep, 6)                                                                               \
     X(cluster_op_control, ClusterOpControl, 6)                                                                         \
+    X(key_stage, KeyStage, 6)                                                                                          \
+    X(key_activate, KeyActivate, 6)                                                                                    \
+    X(key_reseal, KeyReseal, 6)                                                                                        \
+    X(key_retire, KeyRetire, 6)                                                                                        \
     X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route
@@ -193,6 +197,7 @@
     X(log, point_inventory, 1510, 6)                                                                                   \
     X(log, point_inventory, 1511, 6)                                                                                   \
     X(log, point_inventory, 1512, 6)                                                                                   \
+    X(log, backup_target_set, 1750, 6)                                                                                 \
     X(log, stack_rollback, 1550, 6)                                                                                    \
     X(log, volume_recover, 1550, 6)                                                                                    \
     X(log, backup_inventory, 1550, 6)                                                                                  \

@@ -163,7 +163,10 @@
     TABLE(53, cluster_op, CLUSTER_OP, struct cluster_op, EXEMPT, "kind target status message", cluster_ops,            \
           cluster_op_last, .check = cluster_ops_fault)                                                                 \
     COUNTER(1700, cluster_op_last, U64)                                                                                \
-    COUNTER(1701, cluster_op_running, U64) /* the operation that the leader drives; 0: none */
+    COUNTER(1701, cluster_op_running, U64) /* the operation that the leader drives; 0: none */                         \
+    TABLE(54, seal_key, SEAL_KEY, struct seal_key, EXEMPT, "id phase", seal_keys, seal_key_last,                       \
+          .check = seal_keys_fault)                                                                                    \
+    COUNTER(1750, seal_key_last, U64)
 
 #define TABLES_SKIP(...)
 #define TABLES(X)         STATE_TABLES(X, TABLES_SKIP, TABLES_SKIP)
@@ -180,6 +183,7 @@
 #include "scheduler/state/images.h"
 #include "scheduler/state/incidents/history.h"
 #include "scheduler/state/join_tokens.h"
+#include "scheduler/state/keys/seal_keys.h"
 #include "scheduler/state/maintenance.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/notices.h"

@@ -1,17 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The backup commands that users give. None of them deletes anything at the target. */
+#include "scheduler/apply/backups/apply_backup_target.h"
+
 #include <string.h>
 
-#include "scheduler/apply/apply.h"
 #include "scheduler/apply/backups/apply_backup_holds.h"
 #include "scheduler/state/backups/backup_change.h"
 #include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/backups/cache_volumes.h"
 #include "scheduler/state/backups/restore_tests.h"
+#include "scheduler/state/keys/seal_keys.h"
 #include "scheduler/state/services/stack_change.h"
 
-#define SEALED_MAX (128u << 10)
-#define IN_USE     "A restore is reading from the backup target: try again when it has finished"
+#define GENERATION_MAX 16
+#define SEALED_MAX     (128u << 10)
+#define IN_USE         "A restore is reading from the backup target: try again when it has finished"
+
+static const char *generation_of(const Conclave__Log__BackupTargetSet *c) {
+    return c->generation ? c->generation : "";
+}
 
 static void settings_store(struct apply *a, struct backup_target *target, const Conclave__Log__BackupTargetSet *c) {
     const Conclave__Backup__Retention defaults = CONCLAVE__BACKUP__RETENTION__INIT;
@@ -19,6 +26,7 @@ static void settings_store(struct apply *a, struct backup_target *target, const 
     const char *schedule = c->schedule ? c->schedule : "";
     if (!*target->url || strcmp(target->schedule, schedule) != 0) target->since_wall_ms = a->wall_ms;
     text_set(&target->url, c->url);
+    text_set(&target->generation, generation_of(c));
     text_set(&target->schedule, schedule);
     memcpy(target->key_id, c->key_id.data, sizeof target->key_id);
     bytes_set(&target->sealed, c->sealed.data, c->sealed.len);
@@ -42,13 +50,15 @@ static void target_forget(struct apply *a) {
     backups_clear(a->state);
 }
 
-enum outcome_code apply_backup_target_set(struct apply *a, const Conclave__Log__BackupTargetSet *c) {
+enum outcome_code backup_target_store(struct apply *a, const Conclave__Log__BackupTargetSet *c) {
     struct state *state = a->state;
     const struct backup_target *old = state_backup_target(state);
-    bool replaces = old && (c->created || strcmp(old->url, c->url) != 0);
+    bool replaces =
+        old && (c->created || strcmp(old->url, c->url) != 0 || strcmp(old->generation, generation_of(c)) != 0);
     struct err err;
     if (backup_settings_check(c, &err)) return apply_refuse(a, "%.150s", err.text);
-    if (c->key_id.len != 16 || c->sealed.len < SECRET_SEAL_BYTES || c->sealed.len > SEALED_MAX)
+    if (c->key_id.len != 16 || c->sealed.len < SECRET_SEAL_BYTES || c->sealed.len > SEALED_MAX ||
+        strlen(generation_of(c)) > GENERATION_MAX)
         return apply_refuse(a, "The sealed backup credentials are malformed");
     if (state->rehearsal || (replaces && old->restore_pending)) return apply_refuse(a, "%s", backups_suspension(state));
     if (replaces && backups_are_in_use(state, NULL)) return apply_refuse(a, IN_USE);
@@ -80,11 +90,20 @@ enum outcome_code apply_backup_target_set(struct apply *a, const Conclave__Log__
     return OUTCOME_OK;
 }
 
+/* A setup that began before a rotation would bring back the old recovery key, whose backups then get the new keys. */
+enum outcome_code apply_backup_target_set(struct apply *a, const Conclave__Log__BackupTargetSet *c) {
+    const enum seal_key_phase phase =
+        c->key_id.len == 16 ? seal_key_phase(a->state, c->key_id.data) : SEAL_KEY_UNLISTED;
+    if (phase != SEAL_KEY_UNLISTED && phase != SEAL_KEY_CURRENT) return apply_refuse(a, SEAL_KEY_OUTDATED);
+    return backup_target_store(a, c);
+}
+
 /* A repository may already use the reserved key, so it is replaced only if the masters have lost its sealing key. */
 enum outcome_code apply_backup_key_reserve(struct apply *a, const Conclave__Log__BackupKeyReserve *c) {
     const struct backup_repository *found = state_backup_repository(a->state, CLUSTER_REPOSITORY);
     if (c->key_id.len != 16 || c->sealed.len < SECRET_SEAL_BYTES || c->sealed.len > SEALED_MAX)
         return apply_refuse(a, "The sealed recovery key is malformed");
+    if (!seal_key_is_usable(a->state, c->key_id.data)) return apply_refuse(a, SEAL_KEY_OUTDATED);
     if (state_backup_target(a->state) ||
         (found && found->reserved.len && !memcmp(found->reserved_key_id, c->key_id.data, 16)))
         return OUTCOME_NO_CHANGE;

@@ -8,6 +8,7 @@
 #include "scheduler/apply/batches/batches.h"
 #include "scheduler/state/batches/environment.h"
 #include "scheduler/state/bounds.h"
+#include "scheduler/state/keys/seal_keys.h"
 #include "scheduler/state/quota.h"
 
 #define ROLE_PART 10
@@ -133,6 +134,7 @@ static enum outcome_code environment_check(struct apply *a, const Conclave__Log_
     if (!c->has_environment) return OUTCOME_OK;
     if (!batch_environment_fits(c->environment.len))
         return apply_refuse(a, "The batch environment must be encrypted and at most 256 KiB");
+    if (!seal_key_is_usable(a->state, c->environment.data)) return apply_refuse(a, SEAL_KEY_OUTDATED);
     return input_bounds_check(a, role_nearest(a->state, role), "lines and environments", c->environment.len);
 }
 

@@ -4,6 +4,7 @@
 
 #include "scheduler/apply/apply.h"
 #include "scheduler/state/bounds.h"
+#include "scheduler/state/keys/seal_keys.h"
 #include "scheduler/state/sites/certificates.h"
 #include "wire/names.h"
 
@@ -14,6 +15,10 @@ static bool text_fits(const char *text, size_t max) {
 static bool value_valid(const Conclave__Log__SealedValue *value) {
     return value && value->key_id.len == 16 && value->sealed.len > SECRET_SEAL_BYTES &&
            value->sealed.len <= CERTIFICATE_VALUE_BYTES_MAX + SECRET_SEAL_BYTES;
+}
+
+static bool key_is_outdated(const struct state *state, const Conclave__Log__SealedValue *value) {
+    return value_valid(value) && !seal_key_is_usable(state, value->key_id.data);
 }
 
 static void value_store(uint8_t key_id[16], struct bytes *sealed, const Conclave__Log__SealedValue *value) {
@@ -40,6 +45,7 @@ enum outcome_code apply_acme_set(struct apply *a, const Conclave__Log__AcmeSet *
         return apply_refuse(a, "An ACME setting is too long");
     if ((c->key || c->thumbprint) && (!value_valid(c->key) || !c->thumbprint))
         return apply_refuse(a, "The key of the ACME account is malformed");
+    if (key_is_outdated(state, c->key)) return apply_refuse(a, SEAL_KEY_OUTDATED);
     if (c->server && state_acme_account(state) && strcmp(c->server, state_acme_account(state)->server) != 0)
         certificates_reorder(state);
     struct acme_account *account = state_acme_account(state)
@@ -123,6 +129,8 @@ enum outcome_code apply_certificate_set(struct apply *a, const Conclave__Log__Ce
     if (code == OUTCOME_OK && c->has_ordered) code = revision_check(a, c->name, c->ordered);
     if (code != OUTCOME_OK) return code;
     if (!set_is_valid(c, state_certificate(a->state, c->name))) return apply_refuse(a, "The certificate is malformed");
+    if (key_is_outdated(a->state, c->key) || key_is_outdated(a->state, c->dns_hook))
+        return apply_refuse(a, SEAL_KEY_OUTDATED);
     if (!c->has_ordered && supply_check(a, c) != OUTCOME_OK) return OUTCOME_REFUSED;
     struct certificate *record = certificate_change(a->state, c->name);
     /* A new hook keeps the certificate, which serves until the hook has worked. */

@@ -47,7 +47,8 @@
     X(1550, recovery_evicts, FLAG)   /* as in RecoveryBegin */                                                         \
     X(1551, adopts_pins, FLAG)       /* the manifests may have pins and holds that the state lacks (backup_holds.h) */ \
     X(1552, pins_upload, U64)        /* the ordinal, among the uploads, of the last change to a pin or hold */         \
-    X(1590, pulled_images, FLAG)     /* the leader saves registry images (saved_images.h) */
+    X(1590, pulled_images, FLAG)     /* the leader saves registry images (saved_images.h) */                           \
+    X(1750, generation, TEXT)        /* of the recovery key; "": that of the first setup */
 
 struct backup_target {
     BACKUP_TARGET_RECORD(RECORD_FIELD_MEMBER)

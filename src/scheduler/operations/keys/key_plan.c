@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Tells the operator what a key rotation will leave behind. */
+#include <inttypes.h>
+
+#include "scheduler/agents/backup_frames.h"
+#include "scheduler/node/keyring.h"
+#include "scheduler/operations/keys/key_rotation.h"
+#include "scheduler/state/backups/backup_holds.h"
+#include "scheduler/state/keys/sealed_walk.h"
+#include "scheduler/state/points/lost_volumes.h"
+
+/* Only the state knows which backup belongs to a lost volume, and a new recovery key drops those records. */
+const char *recovery_key_obstacle(const struct state *state, struct arena *arena) {
+    if (!state_backup_target(state)) return NULL;
+    if (backups_suspension(state)) return backups_suspension(state);
+    for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));)
+        if (volume_is_presumed_lost(state, v) && volume_backup(state, v))
+            return builder_text(arena,
+                                "volume %.100s has not been restored yet: first run conclave backup restore --missing, "
+                                "or give up its data with conclave volume %s",
+                                v->name, volume_persistent(v) ? "rm" : "abandon");
+    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));)
+        if (!agent_given_up(a) && a->capabilities && !agent_knows_key_generations(a))
+            return builder_text(arena, "agent %.100s is too old for a new recovery key: upgrade it first", a->hostname);
+    return NULL;
+}
+
+static void masters_note(const struct leader *lead, struct arena *arena, RotationPlan *plan) {
+    struct replica_status status;
+    struct name_list off = {0};
+    replica_status(lead->replica, &status);
+    for (const struct replica_peer_status *p = status.peers; p < status.peers + status.peer_count; p++)
+        if (p->id != status.node_id && !p->connected) name_list_add(&off, "%" PRIu64 " (%s)", p->id, p->address);
+    if (off.count)
+        FIELD_APPEND(arena, plan, notes,
+                     builder_text(arena, "these masters are off, and replace their key when they return: %s",
+                                  name_list_text(&off, arena)));
+}
+
+static void lost_values_note(const struct leader *lead, struct arena *arena, RotationPlan *plan) {
+    struct secret value;
+    size_t lost = 0;
+    for (struct sealed_place place = {0}; sealed_value_next(lead->state, &place, &value);)
+        lost += !keys_find(keyring_keys(lead->keyring), value.key_id);
+    if (lost)
+        FIELD_APPEND(arena, plan, notes,
+                     builder_text(arena,
+                                  "%zu stored values stay as they are, because the masters have lost their key; see "
+                                  "conclave secret ls",
+                                  lost));
+}
+
+static size_t kept_backups_count(const struct state *state) {
+    size_t count = 0;
+    for (const struct point *p = NULL; (p = state_point_next(state, p ? p->number : 0));)
+        count += point_is_backup(p) && (p->pinned || backup_is_held(state, p));
+    return count;
+}
+
+void key_rotation_plan(const struct leader *lead, struct arena *arena, RotationPlan *ret, const char **ret_refusal,
+                       const char **ret_question) {
+    const size_t kept = kept_backups_count(lead->state);
+    FIELD_SET(ret, has_backups, state_backup_target(lead->state) != NULL);
+    *ret_refusal = recovery_key_obstacle(lead->state, arena);
+    masters_note(lead, arena, ret);
+    lost_values_note(lead, arena, ret);
+    FIELD_APPEND(arena, ret, notes,
+                 (char *)"the masters delete the old secrets.key; snapshots that you have saved need your copy of it");
+    if (!ret->has_backups) return;
+    FIELD_APPEND(arena, ret, notes,
+                 (char *)"all data is uploaded again, into new repositories at the same target. The existing backups "
+                         "stay there, but the cluster no longer lists them, and only the old recovery key opens them: "
+                         "make sure that you have it (conclave backup key)");
+    if (kept)
+        *ret_question = builder_text(
+            arena, "%zu pinned or held backups stay in the old repositories, and will no longer be listed. Continue?",
+            kept);
+}
