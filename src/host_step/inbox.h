@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The directory host_step performs the steps of rolls and upgrades on a host. An agent or a master puts the leader's order
- * into its inbox, a root process performs it (runner.h), and the inbox reports the result. Everything that matters is in
- * files, so the master, the agent and the host can restart at any time. */
+ * The directory host_step performs the steps of rolls and upgrades on a host. An agent or a master puts the leader's
+ * order into its inbox, a root process performs it (runner.h), and the inbox reports the result. Everything that
+ * matters is in files, so the master, the agent and the host can restart at any time. */
 #ifndef CONCLAVE_HOST_STEP_INBOX_H
 #define CONCLAVE_HOST_STEP_INBOX_H
 

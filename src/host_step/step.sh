@@ -211,8 +211,8 @@ guard_disarm() {
 units_restart() {
     while read -r unit; do
         systemctl reset-failed "$unit"
-        timeout "$timeout_s" systemctl restart "$unit" </dev/null && continue
-        echo "$unit does not start: $(journalctl --boot --lines 1 --output cat "_SYSTEMD_UNIT=$unit.service")"
+        timeout "$timeout_s" systemctl restart "$unit" </dev/null 2>/dev/null && continue
+        echo "$unit does not start ($(systemctl show --value --property Result "$unit")); see journalctl -u $unit"
         return 1
     done <units
 }
@@ -252,10 +252,11 @@ package_install() {
         done >units
         guard_arm 2>output || { guard_disarm; fail "cannot prepare the rollback: $(last_output)"; }
     fi
-    { "${format}_install" "$new" && sync --file-system /usr/bin && units_restart; } >output 2>&1 9>&- || roll_back
+    { "${format}_install" "$new" && sync --file-system /usr/bin; } >output 2>&1 9>&- || roll_back
+    units_restart >output 2>&1 9>&- || roll_back
     version=$(program_version)
     report awaits-verdict
-    verdict_await >>output || roll_back
+    verdict_await >output || roll_back
     mv "$installed" "previous.$format" && mv "$new" "$installed"
     guard_disarm
 }

@@ -13,7 +13,7 @@ file(GLOB health_sources CONFIGURE_DEPENDS health/*.c)
 conclave_library(conclave_wire
   SOURCES ${health_sources}
           arena.c failover.c health_check.c json/base64.c json/lex.c json/number.c json/parse.c json/print.c json/write.c message_field.c
-          container_id.c executor_info.c legacy_json.c message_builder.c message_write.c
+          container_id.c executor_info.c legacy_json.c builder/message_builder.c message_write.c
           prometheus.c protobuf.c recordio.c order.c report.c resources/compose.c resources/mesos.c task_fields.c task_view.c
           resources/mesos_terms.c resources/mounts.c resources/operation.c volume_stream.c
   LIBS conclave_base conclave_container_request conclave_resources conclave_proto m)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The directory agent/steps passes the leader's orders for rolls and upgrades to this host's inbox (host_step/inbox.h). */
+ * The directory agent/steps passes the leader's orders for rolls and upgrades to this host's inbox
+ * (host_step/inbox.h). */
 #ifndef CONCLAVE_AGENT_STEPS_STEPS_H
 #define CONCLAVE_AGENT_STEPS_STEPS_H
 

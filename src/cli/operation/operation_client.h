@@ -18,7 +18,8 @@ struct operation_client {
     /* Is called after the plan was accepted, and before the operation starts. May be NULL. */
     int (*on_accepted)(struct operation_client *c);
     bool confirms; /* on_report has done what the question asks for, so no prompt follows */
-    /* Is called for each report while the operation is followed. A result other than 0 ends the command. May be NULL. */
+    /* Is called for each report while the operation is followed. A result other than 0 ends the command. May be
+     * NULL. */
     int (*on_report)(struct operation_client *c, const OperationReport *report);
 };
 
@@ -28,8 +29,8 @@ struct operation_client {
         "detach,d", FLAG_BOOL, &(c).detach, .help = "do not wait for the result"                                       \
     }
 
-/* `call` describes a request whose response is a conclave.operation_api.Started. Pass NULL for its result, and leave out
- * dry_run and confirm. These functions return an error or an exit status. */
+/* `call` describes a request whose response is a conclave.operation_api.Started. Pass NULL for its result, and leave
+ * out dry_run and confirm. These functions return an error or an exit status. */
 int operation_start(struct operation_client *c, const struct api_call *call);
 /* Waits until the operation stops running, and prints its report. */
 int operation_follow(struct operation_client *c, uint64_t number);

@@ -18,7 +18,5 @@ const char *operations_waiting_for(const struct operations *o, const struct clus
 
 /* Returns NULL for a kind that has none. */
 const struct op_driver *op_driver_of(enum op_kind kind);
-/* Parses a plan or a progress, which may be empty. Returns NULL if it is malformed. */
-void *op_message_load(const ProtobufCMessageDescriptor *type, struct bytes bytes, struct arena *arena);
 
 #endif

@@ -3,15 +3,6 @@
 
 #include "scheduler/operations/operations.h"
 
-void op_report_step(const struct op_view *view, OpReport *report, const char *name, const char *state,
-                    const char *detail) {
-    Conclave__OperationApi__Step *step = builder_message(view->arena, &conclave__operation_api__step__descriptor);
-    step->name = (char *)name;
-    step->state = view->op ? (char *)state : NULL;
-    step->detail = (char *)detail;
-    FIELD_APPEND(view->arena, report, steps, step);
-}
-
 OpReport *op_report_brief(const struct master_parts *parts, const struct cluster_op *op, struct arena *arena) {
     OpReport *r = builder_message(arena, &conclave__operation_api__operation__descriptor);
     FIELD_SET(r, number, op->number);

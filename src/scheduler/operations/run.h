@@ -2,15 +2,15 @@
  * The directory scheduler/operations drives operations while this master leads
  * (docs/internals/DESIGN-OPERATIONS.md). Each kind has a driver, and this header is what a driver uses.
  *
- * A driver keeps everything that the next leader needs in its progress message. It changes that message, commits it with
- * one of the functions below, and acts on it in a later tick. Each action must therefore be safe to repeat. */
+ * A driver keeps everything that the next leader needs in its progress message. It changes that message, commits it
+ * with one of the functions below, and acts on it in a later tick. Each action must therefore be safe to repeat. */
 #ifndef CONCLAVE_SCHEDULER_OPERATIONS_RUN_H
 #define CONCLAVE_SCHEDULER_OPERATIONS_RUN_H
 
 #include "conclave/operation_api.pb-c.h"
 #include "scheduler/node/parts.h"
 #include "scheduler/state/operations/cluster_ops.h"
-#include "wire/message_builder.h"
+#include "wire/builder/message_builder.h"
 
 #define OP_ARENA_BYTES (256u << 20)
 
@@ -21,6 +21,12 @@ struct op_hosts {
     uint32_t agents[OP_AGENTS_MAX]; /* ascending */
     uint64_t masters[OP_MASTERS_MAX];
     size_t agent_count, master_count;
+};
+
+struct op_loop { /* shared by run.c and operations.c; drivers do not use it */
+    bool is_loaded, is_proposing;
+    uint64_t tick_ms; /* of the next tick */
+    char waiting_for[OP_TEXT_MAX + 1];
 };
 
 struct op_run { /* what the leader keeps about the running operation in one term */
@@ -36,6 +42,7 @@ struct op_run { /* what the leader keeps about the running operation in one term
     struct arena arena;   /* of `plan` and `progress` */
     struct arena scratch; /* is cleared after each tick */
     void *own;            /* the driver's; NULL at first */
+    struct op_loop loop;
 };
 
 struct op_view { /* what a driver needs to describe an operation, on any master */
@@ -72,6 +79,8 @@ void op_wait(struct op_run *run, const char *fmt, ...) OP_PRINTF(2);
 /* Returns the cluster time since the last step or resume. */
 uint64_t op_step_age_ms(const struct op_run *run);
 
+/* Parses a message that may be empty. Returns NULL if it is malformed. */
+void *op_message_load(const ProtobufCMessageDescriptor *type, struct bytes bytes, struct arena *arena);
 /* Appends a row to the report. `state` and `detail` may be NULL. */
 void op_report_step(const struct op_view *view, OpReport *report, const char *name, const char *state,
                     const char *detail);

@@ -7,7 +7,6 @@
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/operations/op_start.h"
 #include "scheduler/operations/roll/plan.h"
-#include "wire/protobuf.h"
 
 #define NAME_BYTES_MAX 100
 
@@ -42,9 +41,7 @@ static void dry_run_free(void *ctx) {
 
 static void on_forecast(void *ctx, int rc, const char *why, struct reader_answer *answer) {
     struct dry_run *d = ctx;
-    const RollForecast *forecast =
-        rc ? NULL : protobuf_load(&conclave__roll__forecast__descriptor, answer->data, answer->len, &d->arena);
-    if (rc == 0) reader_answer_release(answer);
+    const RollForecast *forecast = rc ? NULL : roll_forecast_take(answer, &d->arena);
     d->forecast = NULL;
     http_exchange_on_closed(d->call.x, NULL, NULL);
     if (!d->call.lead->current)
@@ -72,9 +69,7 @@ static void dry_run_begin(const struct call *call) {
     arena_init(&d->arena, OP_ARENA_BYTES);
     d->call.arena = &d->arena;
     d->request = request_read(&d->call);
-    if (d->request)
-        d->forecast = reader_ask(call->parts->reader,
-                                 &(struct question){.kind = QUESTION_ROLL, .encoding = ENCODING_JSON}, on_forecast, d);
+    if (d->request) d->forecast = roll_forecast_ask(call->parts, on_forecast, d);
     if (d->forecast) {
         http_exchange_on_closed(call->x, dry_run_free, d);
         return;

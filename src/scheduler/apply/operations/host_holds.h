@@ -5,7 +5,8 @@
 
 #include "scheduler/apply/apply.h"
 
-/* Rejects a step that takes further hosts after a pause or a cancellation, or that stops a volume's only current replica. */
+/* Rejects a step that takes further hosts after a pause or a cancellation, or that stops a volume's only current
+ * replica. */
 enum outcome_code holds_check(struct apply *a, const struct cluster_op *op, const Conclave__Log__ClusterOpStep *step);
 /* `op` must be touched. */
 void holds_change(struct apply *a, struct cluster_op *op, const Conclave__Log__ClusterOpStep *step);

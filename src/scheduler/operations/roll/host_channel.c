@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "scheduler/agents/host_frames.h"
 #include "scheduler/state/operations/cluster_ops.h"
-#include "wire/message_builder.h"
+#include "wire/builder/message_builder.h"
 #include "wire/protobuf.h"
 #include "wire/utf8.h"
 

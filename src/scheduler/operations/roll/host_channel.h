@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Sends the orders of rolls and upgrades to hosts, and keeps their latest statuses. An order reaches a host through its agent
- * or its master. Every master has a channel, because each one has an inbox. */
+ * Sends the orders of rolls and upgrades to hosts, and keeps their latest statuses. An order reaches a host through its
+ * agent or its master. Every master has a channel, because each one has an inbox. */
 #ifndef CONCLAVE_SCHEDULER_OPERATIONS_ROLL_HOST_CHANNEL_H
 #define CONCLAVE_SCHEDULER_OPERATIONS_ROLL_HOST_CHANNEL_H
 
@@ -28,8 +28,8 @@ void host_channel_tick(struct host_channel *c, uint64_t now_ms);
 bool host_channel_note_take(struct host_channel *c, uint64_t master, const uint8_t *data, size_t len);
 struct inbox *host_channel_inbox(struct host_channel *c);
 
-/* Repeats the order at intervals, sends its package if the host lacks it, and returns the latest reply. Call it until the
- * step has ended. The result is valid until the next call. */
+/* Repeats the order at intervals, sends its package if the host lacks it, and returns the latest reply. Call it until
+ * the step has ended. The result is valid until the next call. */
 struct host_reply *host_ask(struct host_channel *c, const RollHost *host, const HostOrder *order);
 
 #endif

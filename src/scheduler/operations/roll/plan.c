@@ -205,6 +205,17 @@ struct bits roll_agents(const RollPlan *plan) {
     return agents;
 }
 
+struct reader_request *roll_forecast_ask(const struct master_parts *parts, reader_done done, void *ctx) {
+    return reader_ask(parts->reader, &(struct question){.kind = QUESTION_ROLL, .encoding = ENCODING_JSON}, done, ctx);
+}
+
+const RollForecast *roll_forecast_take(struct reader_answer *answer, struct arena *arena) {
+    const struct bytes bytes = {(uint8_t *)answer->data, answer->len};
+    const RollForecast *forecast = op_message_load(&conclave__roll__forecast__descriptor, bytes, arena);
+    reader_answer_release(answer);
+    return forecast;
+}
+
 void roll_forecast_add(const struct state *state, const RollForecast *f, struct arena *arena, RollPlan *plan) {
     struct bits agents = roll_agents(plan);
     for (size_t i = 0; i < f->n_downtimes && plan->n_downtimes < ROLL_DOWNTIMES_MAX; i++)

@@ -5,6 +5,7 @@
 
 #include "base/bits.h"
 #include "scheduler/operations/roll/roll.h"
+#include "scheduler/reader/reader.h"
 
 #define ROLL_WAIT_MAX_MS 86400000
 
@@ -19,6 +20,10 @@ int roll_request_complete(struct master_parts *parts, RollRequest *request, bool
 /* `package` is NULL for a roll. The draft borrows from the request and the state. */
 struct roll_draft roll_draft_make(struct master_parts *parts, RollRequest *request, HostPackage *package,
                                   struct arena *arena);
+/* Asks the reader for a forecast. Returns NULL if that fails. */
+struct reader_request *roll_forecast_ask(const struct master_parts *parts, reader_done done, void *ctx);
+/* Parses and releases the reader's answer. Returns NULL if memory is short. */
+const RollForecast *roll_forecast_take(struct reader_answer *answer, struct arena *arena);
 /* Adds the part of a forecast that concerns the plan's hosts, for a dry run. */
 void roll_forecast_add(const struct state *state, const RollForecast *forecast, struct arena *arena, RollPlan *plan);
 /* Returns the set of the plan's agents. The caller frees it with bits_clear. */

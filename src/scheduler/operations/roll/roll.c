@@ -7,11 +7,10 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "scheduler/operations/roll/host_work.h"
+#include "scheduler/operations/roll/plan.h"
 #include "scheduler/operations/roll/wave.h"
 #include "scheduler/operations/roll/workloads.h"
-#include "scheduler/reader/reader.h"
 #include "scheduler/state/drain.h"
-#include "wire/protobuf.h"
 
 #define SETTLE_MS      3000   /* for a new leader to hear from the agents and the other masters */
 #define STEADY_MS      3000   /* for which returned hosts must stay healthy */
@@ -82,18 +81,14 @@ static void on_forecast(void *ctx, int rc, const char *why, struct reader_answer
     (void)why; /* the next tick asks again */
     m->forecast_request = NULL;
     if (rc) return;
-    m->forecast = protobuf_load(&conclave__roll__forecast__descriptor, answer->data, answer->len, &m->arena);
-    reader_answer_release(answer);
+    m->forecast = roll_forecast_take(answer, &m->arena);
 }
 
 static bool forecast_is_ready(struct roll *r) {
     struct roll_memory *m = memory_of(r);
     if (roll_is_upgrade(r->plan)) return true;
     if (m->forecast) workloads_predict(r, m->forecast);
-    if (!m->forecast && !m->forecast_request)
-        m->forecast_request =
-            reader_ask(r->run->parts->reader, &(struct question){.kind = QUESTION_ROLL, .encoding = ENCODING_JSON},
-                       on_forecast, m);
+    if (!m->forecast && !m->forecast_request) m->forecast_request = roll_forecast_ask(r->run->parts, on_forecast, m);
     return m->forecast != NULL;
 }
 
@@ -133,7 +128,8 @@ static void on_transferred(void *ctx, int status, const char *why) {
     members_change_end(ctx);
 }
 
-/* Returns false if this master is the only voter. A master that is done is preferred, so that it keeps the leadership. */
+/* Returns false if this master is the only voter. A master that is done is preferred, so that it keeps the
+ * leadership. */
 static bool leadership_give_up(struct roll *r) {
     struct replica_change change = {.type = REPLICA_TRANSFER, .cause = ELECTION_OPERATOR};
     struct members *members = r->run->parts->members;
@@ -243,7 +239,7 @@ static void wave_stop(struct roll *r) {
         roll_halt(r, builder_text(r->scratch, "the tasks on %s have not stopped in time; see conclave task ls",
                                   busy->hostname));
     else
-        op_wait(r->run, "%" PRIu32 " tasks on %s are stopping", agent_running_tasks(busy), busy->hostname);
+        op_wait(r->run, "the tasks on %s are stopping", busy->hostname);
 }
 
 /* A second failure can happen after the step was committed, so the hazards are checked again for each order. */

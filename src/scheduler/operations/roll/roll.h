@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The directory operations/roll drives rolls and upgrades, which take the hosts in waves of one or more. This header has
- * what its files share.
+ * The directory operations/roll drives rolls and upgrades, which take the hosts in waves of one or more. This header
+ * has what its files share.
  *
  *   roll.c          the phases of a wave
  *   plan.c          finds the hosts of a request

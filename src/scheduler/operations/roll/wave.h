@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Decides which hosts the cluster can spare. A wave has one master's host, or several other hosts of one zone. Functions that
- * return a text return why the answer is no, or NULL for yes. */
+ * Decides which hosts the cluster can spare. A wave has one master's host, or several other hosts of one zone.
+ * Functions that return a text return why the answer is no, or NULL for yes. */
 #ifndef CONCLAVE_SCHEDULER_OPERATIONS_ROLL_WAVE_H
 #define CONCLAVE_SCHEDULER_OPERATIONS_ROLL_WAVE_H
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Follows the services and tasks that a wave affects. Functions that return a text return what the roll must wait for, or
- * NULL. */
+ * Follows the services and tasks that a wave affects. Functions that return a text return what the roll must wait for,
+ * or NULL. */
 #ifndef CONCLAVE_SCHEDULER_OPERATIONS_ROLL_WORKLOADS_H
 #define CONCLAVE_SCHEDULER_OPERATIONS_ROLL_WORKLOADS_H
 

@@ -4,7 +4,7 @@
 #define CONCLAVE_SCHEDULER_READER_DRILLS_MESSAGES_H
 
 #include "conclave/drill.pb-c.h"
-#include "wire/message_builder.h"
+#include "wire/builder/message_builder.h"
 
 #define DRILL_ARENA_BYTES (256u << 20)
 

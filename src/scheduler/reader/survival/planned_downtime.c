@@ -10,7 +10,7 @@
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/volumes/replicas.h"
-#include "wire/message_builder.h"
+#include "wire/builder/message_builder.h"
 #include "wire/protobuf.h"
 
 #define ARENA_BYTES (256u << 20)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Predicts what a roll does to each service, as a Forecast of roll.proto. A roll moves copies before it takes their host, so
- * only a service whose ready copies are all on one host, and cannot leave it, is down. */
+ * Predicts what a roll does to each service, as a Forecast of roll.proto. A roll moves copies before it takes their
+ * host, so only a service whose ready copies are all on one host, and cannot leave it, is down. */
 #ifndef CONCLAVE_SCHEDULER_READER_SURVIVAL_PLANNED_DOWNTIME_H
 #define CONCLAVE_SCHEDULER_READER_SURVIVAL_PLANNED_DOWNTIME_H
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Decides whether replicated volumes can do without a set of hosts. The leader asks before it takes the hosts, and apply
- * asks again before it stops their tasks. Pure. */
+ * Decides whether replicated volumes can do without a set of hosts. The leader asks before it takes the hosts, and
+ * apply asks again before it stops their tasks. Pure. */
 #ifndef CONCLAVE_SCHEDULER_STATE_OPERATIONS_SPARE_HOSTS_H
 #define CONCLAVE_SCHEDULER_STATE_OPERATIONS_SPARE_HOSTS_H
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Builds protobuf messages of a bounded size in an arena. The caller chooses a limit for the arena that such a message
  * cannot reach, so an allocation that fails is fatal. */
-#ifndef CONCLAVE_WIRE_MESSAGE_BUILDER_H
-#define CONCLAVE_WIRE_MESSAGE_BUILDER_H
+#ifndef CONCLAVE_WIRE_BUILDER_MESSAGE_BUILDER_H
+#define CONCLAVE_WIRE_BUILDER_MESSAGE_BUILDER_H
 
 #include "wire/arena.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "wire/message_builder.h"
+#include "wire/builder/message_builder.h"
 
 #include <stdarg.h>
 #include <stdio.h>
