@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Rolls and upgrades on three masters' hosts and a worker, with real systemd and the real package. Needs root.
 
-Without arguments, this runs every step. `--short` runs one roll and one upgrade on two hosts, and names select steps."""
+Without arguments, this runs every step. `--short` runs a roll and an upgrade on two hosts, and names select steps."""
 
 import os
 import pathlib
@@ -27,6 +27,7 @@ class Site(UpkeepSite):
         super().start()
         self.alerts = Receiver("10.0.0.254")
         self.cli("config", "set", "webhook_url", self.alerts.url("hook"))
+        self.alerts.hears("test", "webhook", "")
         self.up("app", STACK)
         self.await_health()
         self.names = [host.name for host in self.machines]
@@ -35,7 +36,7 @@ class Site(UpkeepSite):
         return Visitors([host.address for host in self.machines]).browsing()
 
     def troubles(self) -> list[str]:
-        return [post["message"] for post in self.alerts.tried(200) if post["event"] == "TROUBLE"]
+        return [post["message"] for post in self.alerts.tried(200) if post["event"] == "began"]
 
     def runs(self, marker: str) -> dict[str, int]:
         """How often a roll's command has appended a line to /root/MARKER, by host."""
@@ -57,7 +58,7 @@ def a_roll_reboots_every_host_without_a_failed_request_or_an_alert(site: Site) -
     assert sorted(site.reboots) == site.names and site.most_hosts_off == 1, site.reboots
     assert site.runs("patched")["h1"] == 1
     assert site.shell("app-ledger", "cat /data/log").stdout.split() == [*before, "stop", "start"]
-    assert site.copies("app-ledger")[0]["machine"] == ledger["machine"]
+    assert site.copies("app-ledger")[0]["host"] == ledger["host"]
     measured = {one["service"]: int(one["measured_ms"]) for one in site.json("operation", "show")["downtimes"]}
     assert list(measured) == ["app-ledger"] and measured["app-ledger"] > 0, measured
     site.await_health()
@@ -91,7 +92,7 @@ def a_package_whose_master_crashes_is_rolled_back_on_the_first_host(site: Site) 
     assert "conclave-master does not start" in output and "again" in output, output
     assert site.versions() == versions and site.tasks() == tasks
     assert [host.name for host in site.machines if "9.1.0" in host.sh("cat /var/log/dpkg.log")] in (["h1"], ["h2"])
-    site.alerts.hears("TROUBLE", "alarm", "OPERATION_HALTED")
+    site.alerts.hears("began", "alarm", "OPERATION_HALTED")
     site.cli("operation", "cancel")
     site.await_health()
 
@@ -117,7 +118,7 @@ def a_power_cut_during_an_upgrade_ends_in_a_rollback(site: Site) -> None:
 
     versions = site.versions()
     site.cli("upgrade", "apply", site.package_variant("9.3.0", crash_later), "--detach")
-    [host] = until("an installation", lambda: [h for h in site.machines if h.path("/root/installing").exists()], PATIENCE)
+    [host] = until("an installation", lambda: [h for h in site.machines if h.path("/root/installing").exists()], 600)
     host.boot(host.address)
     assert "does not start" in site.text("operation", "show", "--follow", status=HALTED)
     assert site.versions() == versions
@@ -224,7 +225,7 @@ def a_host_with_only_a_master_opts_in(site: Site) -> None:
 
 def an_upgrade_raises_the_level_on_request(site: Site) -> None:
     level = site.json("status")["level"]
-    program = os.environ.get("CONCLAVE_NEXT_BIN") or pathlib.Path(site.program).with_name("tests") / "integration/conclave_next"
+    program = pathlib.Path(site.program).with_name("tests") / "integration/conclave_next"
     site.cli("upgrade", "apply", site.package_of(str(program), "9.9.0"), "--raise-level")
     assert site.json("status", program=program)["level"] == level + 1
 
@@ -258,7 +259,7 @@ def main() -> int:
     with Site(where, root, masters=1 if is_short else 3, hosts=2 if is_short else 4) as site:
         status = run([(step.__name__, lambda step=step: step(site)) for step in steps], story=True)
         for host in site.hosts.running() if status else []:
-            report = "journalctl -o cat -t conclave-host-step; conclave operation show; conclave status; conclave events"
+            report = "journalctl -t conclave-host-step; conclave operation show; conclave status; conclave events"
             (where / f"{host.name}.journal").write_text(host.journal() + host.sh(report, None))
     if status == 0:
         shutil.rmtree(where, ignore_errors=True)

@@ -20,6 +20,7 @@ import lending
 import networks
 import placement
 import releases
+import roll
 import size
 from cluster import SetUpFailed, Timeout
 from rig import CPUS, Failed, ScaleTestbed, Setup
@@ -31,7 +32,9 @@ SMALL = {one.__name__.replace("_", "-"): one for one in fairness.EXPERIMENTS + p
 SMALL |= {one.__name__.replace("_", "-"): one for one in lending.EXPERIMENTS}
 LARGE = {"cost": size.cost, "huge": size.huge, "links": size.links, "teams": size.teams, "reserved": size.reserved}
 LARGE |= {"network": networks.network, "backends": networks.backends, "batch": batch_cost.batch, "idle": size.idle}
+LARGE |= {"roll": roll.roll}
 SIZES = {
+    "roll": size.Size(1_000, 5_000, 1, rate=1, seconds=1),
     "batch": size.Size(5_000, 300_000, 10, rate=1, seconds=1),
     "cost": size.Size(10_000, 100_000, 200, rate=50, seconds=20),
     "idle": size.Size(10_000, 10_000, 1, rate=1, seconds=30),

@@ -23,6 +23,7 @@ struct agent {
     struct queue tasks;  /* struct task */
     struct host_use use; /* as if its tasks used all that they were given */
     uint64_t launches;
+    char step[64];           /* the ID of the last step of a roll */
     unsigned unacknowledged; /* of its tasks */
 };
 
@@ -58,5 +59,14 @@ void tasks_hello(const struct agent *a, struct arena *arena, uint8_t digest[16],
 /* Ends a task that runs. */
 void task_end(struct task *t, enum task_state state);
 void tasks_tick(void);
+
+struct reboot_counts {
+    uint64_t reboots, tasks; /* the second were running at a reboot */
+};
+
+extern struct reboot_counts reboot_counts;
+
+/* Follows a HOST_ORDER. */
+void step_order(struct agent *a, const uint8_t *payload, size_t len);
 
 #endif

@@ -63,7 +63,8 @@ static int make_hello(void *ctx, bool watch_only, struct buf *ret) {
     hello.version = (char *)"emulated";
     hello.has_protocol = hello.has_capabilities = hello.has_process = hello.has_watch_only = 1;
     hello.protocol = CONCLAVE__LINK__PROTOCOL__CURRENT;
-    hello.capabilities = CONCLAVE__LINK__CAPABILITY__KEEPS_VOLUMES | CONCLAVE__LINK__CAPABILITY__JOINS_NETWORKS;
+    hello.capabilities = CONCLAVE__LINK__CAPABILITY__KEEPS_VOLUMES | CONCLAVE__LINK__CAPABILITY__JOINS_NETWORKS |
+                         CONCLAVE__LINK__CAPABILITY__RUNS_HOST_STEPS;
     hello.process = a->process;
     hello.watch_only = watch_only;
     if (!watch_only) tasks_hello(a, &arena, digest, &hello);
@@ -112,7 +113,10 @@ static void on_lost(void *ctx) {
 }
 
 static void on_order(void *ctx, uint16_t type, const uint8_t *payload, size_t len) {
-    tasks_order(ctx, type, payload, len);
+    if (type == FRAME(HOST_ORDER))
+        step_order(ctx, payload, len);
+    else
+        tasks_order(ctx, type, payload, len);
 }
 
 static void on_writable(void *ctx) {
@@ -265,6 +269,8 @@ void agents_count(struct json_writer *w) {
     member_u64(w, "finished", task_counts.finished);
     member_u64(w, "failed", task_counts.failed);
     member_u64(w, "killed", task_counts.killed);
+    member_u64(w, "reboots", reboot_counts.reboots);
+    member_u64(w, "rebooted_tasks", reboot_counts.tasks);
 }
 
 void agents_tick(void) {
