@@ -171,12 +171,18 @@ def a_host_that_never_returns_halts_the_roll(site: Site) -> None:
 def a_roll_survives_a_killed_leader_at_each_step(site: Site) -> None:
     site.reboots = []
     site.cli(*ROLL, "h4", "--run", "echo >>/root/once; sleep 5", "--reboot", "--detach")
-    for step in "draining", "running the command", "rebooting|returning", "returning|back in service|done":
-        site.await_step(step)
+    steps: list[str] = []
+
+    def next_step() -> dict | None:
+        operation = site.operation()
+        return operation if operation["message"] not in steps else None
+
+    while not (operation := until("the next step", next_step, 3 * PATIENCE))["finished"]:
+        steps.append(operation["message"])
         site.leading_host().sh("systemctl kill --signal=KILL --kill-whom=main conclave-master")
         until("three masters work", lambda: site.json("status", status=ANY).get("tolerance") == 1, PATIENCE, 0.2)
-        if site.operation()["finished"]:
-            break
+    print("killed the leader at:", steps)
+    assert len(steps) >= 3
     site.cli("operation", "show", "--follow")
     assert site.reboots == ["h4"] and site.runs("once")["h4"] == 1 and site.is_in_service()
 

@@ -6,7 +6,6 @@
 
 #include "scheduler/agents/host_frames.h"
 #include "scheduler/node/master_info.h"
-#include "scheduler/reader/question.h"
 #include "services/spec/zones.h"
 
 #define TIMEOUT_MS  1800000
@@ -51,12 +50,14 @@ struct builder {
     } masters[REPLICA_MEMBERS_MAX]; /* indexed like the peers of `status` */
 };
 
+/* `agent` is NULL for a host that has only a master. */
 static bool is_requested(struct builder *b, const struct agent *agent, const char *address) {
     const RollRequest *r = b->draft.plan->request;
     bool is_named = false;
     for (size_t i = 0; i < r->n_hosts; i++) {
-        if (agent ? match_agent(agent, r->hosts[i]) < MATCH_HOST : strcmp(address, r->hosts[i]) != 0) continue;
-        is_named = b->is_matched[i] = true;
+        const char *name = r->hosts[i];
+        if (!strcmp(address, name) || (agent && (!strcmp(agent->hostname, name) || !strcmp(agent->id, name))))
+            is_named = b->is_matched[i] = true;
     }
     return r->n_hosts ? is_named : !agent || !agent->ephemeral;
 }
@@ -82,8 +83,11 @@ static RollHost *host_add(struct builder *b) {
 
 static void agent_consider(struct builder *b, const struct agent *agent) {
     const struct master_health *master = NULL;
+    char address[256];
+    (void)address_split(agent->http, address);
     for (unsigned i = 0; i < b->status.peer_count; i++) {
-        if (!*b->masters[i].address || match_agent(agent, b->masters[i].address) != MATCH_HOST) continue;
+        const char *host = b->masters[i].address;
+        if (!*host || (strcmp(address, host) != 0 && strcmp(agent->hostname, host) != 0)) continue;
         /* The agent of a reinstalled host shares the address of its dead predecessor. */
         if (!agents_here(b->parts->agents, agent->number) && b->status.health.masters[i].works) continue;
         if (master || b->masters[i].has_agent)
@@ -93,7 +97,7 @@ static void agent_consider(struct builder *b, const struct agent *agent) {
         master = &b->status.health.masters[i];
         b->masters[i].has_agent = true;
     }
-    if (!is_requested(b, agent, NULL)) return;
+    if (!is_requested(b, agent, address)) return;
     const bool runs_steps = agents_run_host_steps(b->parts->agents, agent->number);
     if (!agents_here(b->parts->agents, agent->number)) {
         host_leave_out(b, agent->hostname, "it is not responding");
