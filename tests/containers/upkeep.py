@@ -188,7 +188,7 @@ def a_roll_survives_a_killed_leader_at_each_step(site: Site) -> None:
 
 
 def a_roll_waits_for_work_that_cannot_be_repeated(site: Site) -> None:
-    site.cli("batch", "run", "--no-requeue", "--detach", "until [ -e /tmp/finish ]; do sleep 0.2; done")
+    site.cli("batch", "run", "--no-requeue", "--detach", "until [ -e /srv/finish ]; do sleep 0.2; done")
     notes = until("the plan", lambda: [n for n in site.json(*ROLL, "--reboot", "--plan")["notes"] if "batch" in n])
     host, site.reboots = site.host(notes[0].split()[0]), []
     site.cli(*ROLL, host.name, "--reboot", "--within", "0", "--detach")
@@ -197,7 +197,7 @@ def a_roll_waits_for_work_that_cannot_be_repeated(site: Site) -> None:
     assert site.is_in_service() and not site.reboots
     site.cli("operation", "resume", "--detach")
     site.await_step("has --no-requeue")
-    host.sh("touch /tmp/finish")
+    host.sh("touch /srv/finish")
     site.cli("operation", "show", "--follow")
     assert site.reboots == [host.name]
     site.cli("batch", "wait", "1")
