@@ -11,8 +11,13 @@ static bool has_id(const void *entries, const void *id, uint64_t place) {
     return ((const struct router_entry *)entries)[place - 1].planned->id == *(const uint64_t *)id;
 }
 
+/* Counts from 1, and returns 0 for an unknown router. */
+static uint64_t place_of(const struct router_table *t, uint64_t id) {
+    return map_get(&t->index, id >> 1, has_id, t->entries, &id);
+}
+
 static struct router_entry *router_find(const struct router_table *t, uint64_t id) {
-    const uint64_t place = map_get(&t->index, id >> 1, has_id, t->entries, &id);
+    const uint64_t place = place_of(t, id);
     return place ? &t->entries[place - 1] : NULL;
 }
 
@@ -23,7 +28,7 @@ bool router_table_fill(struct router_table *t, const Conclave__SiteWork__Plan *p
     CHECK(next.entries);
     for (size_t i = 0; i < count; i++) {
         const struct router_entry *known = router_find(t, plan->routers[i]->id);
-        if (router_find(&next, plan->routers[i]->id)) continue;
+        if (place_of(&next, plan->routers[i]->id)) continue;
         if (known) next.entries[next.count] = *known;
         next.entries[next.count++].planned = plan->routers[i];
         map_put(&next.index, plan->routers[i]->id >> 1, next.count);
