@@ -173,6 +173,7 @@ static void backup_fields_set(struct state *state) {
     struct volume_job_item *item = record_put(state, RECORD_VOLUME_JOB_ITEM, ++state->volume_job_item_last);
     struct volume *volume = (struct volume *)(uintptr_t)state_volume_next(state, 0);
     state->rehearsal = target->restore_pending = target->unclaimed = r->revoked = image->damaged = true;
+    text_set(&target->generation, "AAAA");
     item->recovers = volume->restored_from = volume->backup_retry_ms = r->point = 1;
     struct point *point = record_put(state, RECORD_POINT, ++state->point_last);
     r->verified_run = r->verify_ms = r->intact_upload = 1;
