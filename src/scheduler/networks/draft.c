@@ -245,7 +245,9 @@ static bool is_starting(const struct slot *slot, const struct task *copy) {
 
 /* Whether this is a working copy of the cluster's proxy that the masters, or the shutdown of its host, will stop. */
 static bool is_draining_proxy(const struct slot *slot, const struct task *copy, const Conclave__Services__Spec *spec) {
-    if (spec_proxy_delivery(spec) == PROXY_POLLS || (spec->health && !copy->healthy)) return false;
+    /* An agent's report of a shutdown has no result of the health check, but the slot keeps the last one. */
+    const bool halts_healthy = copy->state == TASK_KILLING && !copy->has_healthy && !slot->unhealthy;
+    if (spec_proxy_delivery(spec) == PROXY_POLLS || (spec->health && !copy->healthy && !halts_healthy)) return false;
     bool leaves = copy->number == slot->task ? slot->stop_ms : copy->number == slot->old_task && slot->old_stop_ms;
     return copy->state == TASK_KILLING || (copy->state == TASK_RUNNING && leaves);
 }
