@@ -12,13 +12,13 @@ from apart import enter, needs_root
 from cluster import Node, wait_until
 from public_network import PUBLIC_IP, PublicNetwork
 from rig import PATIENCE
-from stack_hosts import StackHosts, who
+from stack_hosts import Load, StackHosts, who
 
 pytestmark = needs_root
-KEEPALIVED = "floating-ip-keepalived"
+TRAEFIK, KEEPALIVED = "proxy-traefik", "floating-ip-keepalived"
 PROXY = """
 services:
-  web:
+  traefik:
     image: IMAGE
     command: SERVE
     ports: [{published: 80, target: 8000, mode: host}]
@@ -39,7 +39,7 @@ def hosts():
         made.public = PublicNetwork(made)
         for agent in made.agents:
             made.on(agent, "sysctl", "-w", "net.ipv4.conf.all.rp_filter=1")
-        made.up("proxy", PROXY.replace("EXCLUDED", "none"))
+        made.up("proxy", PROXY.replace("EXCLUDED", "none").replace("10m", "5s"))
         yield made
         print(made.cli("logs", KEEPALIVED, status=None).stdout)
 
@@ -88,7 +88,21 @@ def test_a_host_that_is_not_a_peer_raises_a_warning(hosts):
     assert not peer_warnings(hosts)
 
 
+def test_maintenance_drains_the_proxy_first_and_leaves_no_drain(hosts):
+    old = holder(hosts)
+    hosts.cli("maintenance", "add", old.name)
+    with Load([PUBLIC_IP]) as load:
+        hosts.cli("maintenance", "down", old.name, "--wait")
+        holder(hosts, other_than=old)
+        load.goes_on()
+    assert not load.failures
+    hosts.cli("maintenance", "up", old.name)
+    wait_until("all copies", PATIENCE, lambda: len(hosts.copies(TRAEFIK)) == len(hosts.copies(KEEPALIVED)) == 3, 0.2)
+
+
 def test_the_address_leaves_a_proxy_that_is_being_removed(hosts):
+    hosts.down("proxy")
+    hosts.up("proxy", PROXY.replace("EXCLUDED", "none"))
     with moving(hosts) as old:
         hosts.up("proxy", PROXY.replace("EXCLUDED", old.name), "--detach")
 

@@ -10,6 +10,7 @@
 #include "cli/client/api.h"
 #include "cli/client/lookup.h"
 #include "cli/cluster/agent_drain.h"
+#include "cli/cluster/proxy_drain.h"
 #include "cli/log/moment.h"
 #include "cli/term/list.h"
 #include "wire/networks.h"
@@ -342,6 +343,29 @@ static int idle_await(struct job *j) {
     return 0;
 }
 
+/* The IDs are in the arena of the schedule, which is not read again after this. */
+static void agents_list(struct job *j, struct proxy_drain *ret) {
+    size_t count = 0;
+    for (size_t i = 0; i < j->schedule->n_machines; i++)
+        count += j->schedule->machines[i]->n_agents;
+    ret->agents = arena_alloc(&j->arena, (count + 1) * sizeof *ret->agents);
+    CHECK(ret->agents);
+    for (int i = 0; i < j->count; i++) {
+        const Machine *m = machine_find(j, j->hosts[i]);
+        for (size_t k = 0; m && k < m->n_agents && ret->agent_count < count; k++)
+            ret->agents[ret->agent_count++] = m->agents[k];
+    }
+}
+
+static int machines_down(struct job *j) {
+    struct proxy_drain drain = {.o = &j->o, .arena = &j->arena};
+    agents_list(j, &drain);
+    int rc = j->force ? 0 : proxy_drain_begin(&drain, &j->err);
+    if (rc == 0) rc = machines_change(j, API_start_maintenance, "is down, until conclave maintenance up");
+    proxy_drain_end(&drain);
+    return rc;
+}
+
 CLI_COMMAND("maintenance", "down", maintenance_down_main, "MACHINE [MACHINE...]",
             .help = "start maintenance: stop a machine's tasks and block new ones");
 int maintenance_down_main(int argc, char **argv) {
@@ -356,7 +380,7 @@ int maintenance_down_main(int argc, char **argv) {
     if (!job_begin(&j, table, argc, argv, &code)) return code;
     int rc = machines_read(&j);
     if (rc == 0) rc = idle_await(&j);
-    if (rc == 0) rc = machines_change(&j, API_start_maintenance, "is down, until conclave maintenance up");
+    if (rc == 0) rc = machines_down(&j);
     for (int i = 0; rc == 0 && i < j.count; i++) {
         const Machine *m = machine_find(&j, j.hosts[i]);
         if (m && m->n_agents == 0)

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 
 from cluster_rig import FLOATING, HOSTS, Record, Rig, failed, summary
 from images import tool
-from site_rig import PROXY
+from site_rig import PROXY, visit
 from site_upload import NAME as UPLOADS
 from site_upload import check_upload, upload
 from testbed.machine import Machine
@@ -116,11 +116,12 @@ def moves(bed: Rig) -> None:
         bed.cli("maintenance", "add", host.name, "--for", "1h")
         bed.cli("maintenance", "down", host.name, "--wait")
     bed.cli("maintenance", "up", host.name)
-    host.heal()
     bed.await_copies(NAME, 3)
 
     with move(bed, "a shutdown of the holder") as host:
         host.attempt("systemctl poweroff")
+        time.sleep(2)
+        assert visit(host.address, NAME)[0] == 200, "the proxy must serve during its drain period"
         bed.until("the host is off", lambda: not host.is_on, pause=0.5)
     host.power_cut()
     host.power_on()
