@@ -165,6 +165,7 @@ int init_main(int argc, char **argv) {
     struct err err = {0};
     struct arena arena;
     int rest, rc = usage_parse(table, argc, argv, &rest, &err);
+    if (rc == 0) rc = this_host_flags_check(&host, &err);
     if (rc == 0) rc = host_restore_check(&restore, &err);
     if (rc) return rc == FLAGS_HELP ? 0 : usage_error(&err);
     arena_init(&arena, CLIENT_ANSWER_MAX);

@@ -240,6 +240,7 @@ int join_main(int argc, char **argv) {
     struct err err = {0};
     int rest, rc = usage_parse(table, argc, argv, &rest, &err);
     if (rc == 0) rc = operands_take(&j, argv[rest], argv[rest + 1], &err);
+    if (rc == 0) rc = this_host_flags_check(&j.host, &err);
     if (rc == 0) rc = agent_overrides_check(&j.host.overrides, &err);
     if (rc) return rc == FLAGS_HELP ? 0 : usage_error(&err);
     arena_init(&j.arena, CLIENT_ANSWER_MAX);

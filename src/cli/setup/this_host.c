@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/domain_name.h"
 #include "base/hex.h"
 #include "base/number.h"
 #include "base/whole_file.h"
@@ -215,6 +216,10 @@ static int address_choose(struct this_host *h, const struct address *towards, st
                : detected_address_save(&h->address, err);
 }
 
+int this_host_flags_check(const struct this_host *h, struct err *err) {
+    return h->zone && !domain_name_valid(h->zone) ? err_set(err, ERR_INVALID, "--zone " DOMAIN_NAME_RULE) : 0;
+}
+
 int this_host_open(struct this_host *h, const struct address *towards, struct err *err) {
     int rc = host_lock(err);
     if (rc == 0 && h->no_agent && unit_enabled("conclave-agent"))
@@ -313,6 +318,7 @@ int this_host_master(struct this_host *h, bool begins, struct err *err) {
                                     {"advertise", h->address.host, ALWAYS},
                                     {"listen", strchr(h->address.host, ':') ? "::" : "0.0.0.0", UNLESS_SET},
                                     {"data-dir", DISK_DEFAULT_DIR, UNLESS_SET},
+                                    {"zone", h->zone, h->zone ? ALWAYS : UNLESS_SET},
                                     {"tls-ca", HOST_MASTER_CA, WITH_TLS},
                                     {"tls-ca-key", HOST_CA_KEY, WITH_TLS},
                                     {"tls-cert", HOST_MASTER_CERT, WITH_TLS},
@@ -359,6 +365,7 @@ int this_host_agent(struct this_host *h, const char *masters, bool sign, struct 
         {"advertise", advertise, h->advertise || h->moved ? ALWAYS : UNLESS_SET},
         {"listen", v6 ? "[::]" : "0.0.0.0", UNLESS_SET},
         {"work-dir", WORK_DIR, UNLESS_SET},
+        {"zone", h->zone, h->zone ? ALWAYS : UNLESS_SET},
         {"attributes", overrides->attributes, overrides->attributes ? ALWAYS : UNLESS_SET},
         {"resources", overrides->resources, overrides->resources ? ALWAYS : UNLESS_SET},
         {"ephemeral", overrides->ephemeral ? "true" : NULL, overrides->ephemeral ? ALWAYS : UNLESS_SET},

@@ -19,7 +19,7 @@
     ", and run this command again"
 
 struct this_host {
-    const char *advertise; /* flags, like the next three */
+    const char *advertise, *zone; /* flags, like the next three */
     bool no_agent, open;
     struct agent_overrides overrides;
     struct settings settings;
@@ -31,13 +31,16 @@ struct this_host {
     bool has_peers;      /* that directory has met other masters */
 };
 
-#define THIS_HOST_FLAGS(h)                                                                                             \
-    {"advertise", FLAG_STRING, &(h).advertise, 1,                                                                      \
-     100,         false,       "HOST",         "address or name that other hosts use to reach this host"},             \
-    {                                                                                                                  \
-        "no-agent", FLAG_BOOL, &(h).no_agent, 0, 0, false, "", "run only a master, so that no tasks run on this host"  \
+#define THIS_HOST_FLAGS(h)                                                                                               \
+    {"advertise", FLAG_STRING, &(h).advertise, 1,                                                                        \
+     100,         false,       "HOST",         "address or name that other hosts use to reach this host"},               \
+        {"zone", FLAG_STRING, &(h).zone, 1, 100, false, "NAME", "zone of this host's master and agent, such as a rack"}, \
+    {                                                                                                                    \
+        "no-agent", FLAG_BOOL, &(h).no_agent, 0, 0, false, "", "run only a master, so that no tasks run on this host"    \
     }
 
+/* Returns ERR_INVALID if a flag has a value with which the master or the agent would not start. */
+int this_host_flags_check(const struct this_host *h, struct err *err);
 /* Locks the host until the process ends, and reads what it has. Its address is the one that leads to `towards`, which
  * may be NULL. */
 int this_host_open(struct this_host *h, const struct address *towards, struct err *err);
