@@ -15,6 +15,7 @@
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "net/address.h"
+#include "scheduler/state/standby_request.h"
 
 #define MEMBERS_POLL_MS  200
 #define MEMBERS_TELL_MS  5000  /* between two reasons to wait */
@@ -24,7 +25,7 @@ struct member_options {
     struct options o;
     const char *peer, *http, *link;
     uint64_t wait_s;
-    bool force;
+    bool force, standby;
 };
 
 /* Reads the members from the leader, or from any master if `any`. The memory is the arena's. */
@@ -112,7 +113,8 @@ static void changed_print(const struct member_options *p, Conclave__Admin__Membe
     static const char *const done[][2] = {
         {"add", "is a learner now"},    {"promote", "is a voter now"},
         {"demote", "is a learner now"}, {"remove", "is removed; its process ends by itself"},
-        {"replace", "is a voter now"},  {"transfer", "leads now"}};
+        {"replace", "is a voter now"},  {"transfer", "leads now"},
+        {"standby", "is a standby now"}};
     if (p->o.output != OUTPUT_TABLE) {
         print_row(&changed->base);
         return;
@@ -214,6 +216,54 @@ static int member_leave(struct member_options *p, const char *verb, uint64_t id,
     fprintf(stderr, "conclave: master %" PRIu64 " is the leader; transferring leadership first\n", id);
     rc = change_simple(p, "transfer", 0, arena, ret, err);
     return rc ? rc : change_simple(p, verb, id, arena, ret, err);
+}
+
+struct roles {
+    size_t voters, standbys; /* the second counts only those that respond */
+    bool is_voter;           /* the master in question */
+};
+
+static int roles_read(struct member_options *p, uint64_t id, struct arena *arena, struct roles *ret, struct err *err) {
+    const Conclave__Admin__Members *m = members_get(&p->o, false, arena, err);
+    *ret = (struct roles){0};
+    for (size_t i = 0; m && i < m->n_members; i++) {
+        const Conclave__Admin__Member *row = m->members[i];
+        const bool votes = !strcmp(row->role, "voter");
+        ret->voters += votes;
+        ret->standbys += row->standby && row->connected;
+        ret->is_voter |= votes && row->id == id;
+    }
+    return m ? 0 : err->code;
+}
+
+/* The leader promotes a standby whenever the number of voters is even. So a voter first becomes a learner, and only
+ * after another standby has taken its vote does it become a standby itself. */
+static int member_stand_by(struct member_options *p, uint64_t id, struct arena *arena,
+                           Conclave__Admin__MemberChanged **ret, struct err *err) {
+    const Conclave__Admin__ClusterConfig *config = NULL;
+    struct roles roles;
+    int rc = api_read_leader(&p->o, API(get_config, &config), arena, err);
+    if (rc == 0 && config->level < STANDBY_REQUEST_LEVEL)
+        return err_set(err, ERR_LEVEL, "--standby requires feature level 6; see conclave upgrade check");
+    if (rc == 0) rc = roles_read(p, id, arena, &roles, err);
+    if (rc) return rc;
+    if (!roles.is_voter) return change_simple(p, "standby", id, arena, ret, err);
+    if (roles.voters % 2 && !roles.standbys)
+        return err_set(err, ERR_EXISTS,
+                       "master %" PRIu64 " would get its vote back at once, because no other standby can take it; "
+                       "join another master first",
+                       id);
+    rc = member_leave(p, "demote", id, arena, ret, err);
+    for (const uint64_t until = clock_mono_ms() + MEMBERS_RETRY_MS; rc == 0; (void)usleep(MEMBERS_POLL_MS * 1000)) {
+        if (roles_read(p, id, arena, &roles, err) == 0 && roles.voters % 2)
+            return change_simple(p, "standby", id, arena, ret, err);
+        if (clock_mono_ms() >= until)
+            rc = err_set(err, ERR_TIMEOUT,
+                         "master %" PRIu64 " is a learner, but no standby has taken its vote yet; see conclave status, "
+                         "and run the same command again",
+                         id);
+    }
+    return rc;
 }
 
 /* Asks once whether the learner may become a voter. Returns 0 when it is one, and ERR_BUSY with the reason when a later
@@ -328,6 +378,8 @@ static int change_main(int argc, char **argv, const char *verb) {
     struct member_options p = {.wait_s = 300};
     bool add = !strcmp(verb, "add"), replace = !strcmp(verb, "replace");
     bool fresh = add || replace;
+    const struct flag standby = {"standby", FLAG_BOOL, &p.standby,
+                                 .help = "make the voter or learner a standby, which the leader promotes when needed"};
     const struct flag rows[] = {
         OPTION_FLAGS(p.o),
         {"force", FLAG_BOOL, &p.force, 0, 0, false, "",
@@ -341,6 +393,7 @@ static int change_main(int argc, char **argv, const char *verb) {
          fresh ? "address that agents connect to (default: host of --peer or --http, port 5061)" : NULL},
         {"wait", FLAG_U64, &p.wait_s, 1, 86400, false, "S",
          fresh ? "seconds that `replace` waits for the new master to catch up (default: 300)" : NULL},
+        !strcmp(verb, "demote") ? standby : (struct flag){0},
         {0}};
     char peer[ADDRESS_TEXT_MAX] = "", advertised[ADDRESS_TEXT_MAX];
     struct arena arena;
@@ -357,6 +410,8 @@ static int change_main(int argc, char **argv, const char *verb) {
         code = member_add(&p, peer, &arena, &changed, &err);
     else if (replace)
         code = member_replace(&p, id, peer, &arena, &changed, &err);
+    else if (p.standby)
+        code = member_stand_by(&p, id, &arena, &changed, &err);
     else if (!strcmp(verb, "remove") || !strcmp(verb, "demote"))
         code = member_leave(&p, verb, id, &arena, &changed, &err);
     else
@@ -379,7 +434,7 @@ CLI_COMMAND("members", "add", members_add_main,
 CHANGE_MAIN(add)
 CLI_COMMAND("members", "promote", members_promote_main, "ID", .help = "promote a learner to a voter");
 CHANGE_MAIN(promote)
-CLI_COMMAND("members", "demote", members_demote_main, "ID", .help = "demote a voter to a learner");
+CLI_COMMAND("members", "demote", members_demote_main, "ID", .help = "demote a voter to a learner or a standby");
 CHANGE_MAIN(demote)
 CLI_COMMAND("members", "remove", members_remove_main, "ID", .help = "permanently remove a master");
 CHANGE_MAIN(remove)

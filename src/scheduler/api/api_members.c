@@ -2,7 +2,7 @@
  * /conclave/v1/members: who the masters are, and changes of that.
  *
  *   GET                    Members; every master answers for itself, and only the leader knows how far the others are
- *   POST a MemberChange    add, promote, demote, remove, transfer (leader; answered when it is done)
+ *   POST a MemberChange    add, promote, demote, remove, transfer, standby (leader; answered when it is done)
  *
  * To add a member, the log first assigns an id (MemberAdd), then the node becomes a learner. To remove a member that
  * has a record, the node leaves the configuration first and the record goes after, because a failed removal must not
@@ -26,6 +26,7 @@
 #include "scheduler/node/keyring.h"
 #include "scheduler/node/members.h"
 #include "scheduler/node/voters.h"
+#include "scheduler/state/standby_request.h"
 #include "scheduler/state/voter_goal.h"
 #include "wire/health/master_rows.h"
 
@@ -198,14 +199,41 @@ static bool resend_settle(const struct call *call, struct replica_change *change
     return verdict != MEMBER_PROCEED;
 }
 
+/* Lets the leader promote a learner automatically again. */
+static void standby_post(struct call *call, uint64_t id) {
+    struct replica_status status;
+    struct member_view views[REPLICA_MEMBERS_MAX];
+    Conclave__Admin__MemberChanged draft = CONCLAVE__ADMIN__MEMBER_CHANGED__INIT;
+    replica_status(call->lead->replica, &status);
+    const unsigned count = members_view(call->lead, &status, views), i = masters_health_index(&status.health, id);
+    draft.verb = (char *)"standby";
+    draft.id = id;
+    if (state_config(call->lead->state)->level < STANDBY_REQUEST_LEVEL)
+        call_reply_text(call, 409, "This change requires feature level 6: see conclave upgrade check");
+    else if (i >= count)
+        call_reply_text(call, 404, "Master not found: see conclave members ls");
+    else if (views[i].voter)
+        call_reply_text(call, 409, "The master is a voter: demote it first");
+    else
+        call_propose(call,
+                     COMMAND(member_replace, .id = id, .step = MEMBER_REPLACE_STEP(DEMOTED),
+                             .peer = status.peers[i].address, .http = views[i].http, .link = views[i].link,
+                             .has_healthy = true, .healthy = true),
+                     &draft.base);
+}
+
 static void members_post(struct call *call, ProtobufCMessage *message) {
     struct arena *arena = call->arena;
     struct err err = {0};
     struct leader *lead = call->lead;
     Conclave__Admin__MemberChange *asked = (Conclave__Admin__MemberChange *)message;
     struct replica_change change = {.id = asked->id, .force = asked->force};
+    if (!strcmp(asked->verb, "standby")) {
+        standby_post(call, asked->id);
+        return;
+    }
     if (!type_take(asked->verb, &change.type)) {
-        call_reply_text(call, 400, "verb: must be add, promote, demote, remove or transfer");
+        call_reply_text(call, 400, "verb: must be add, promote, demote, remove, transfer or standby");
         return;
     }
     bool add = change.type == REPLICA_ADD, transfer = change.type == REPLICA_TRANSFER;

@@ -5,6 +5,7 @@
 
 #include "scheduler/apply/apply.h"
 #include "scheduler/state/voter_goal.h"
+#include "scheduler/state/standby_request.h"
 
 static bool address_fits(const char *text) {
     size_t len = text ? strnlen(text, STATE_ADDRESS_MAX + 1) : 0;
@@ -68,10 +69,12 @@ enum outcome_code apply_member_replace(struct apply *a, const Conclave__Log__Mem
     struct state *state = a->state;
     bool begins = c->step == MEMBER_REPLACE_STEP(BEGIN);
     if (c->id == 0 || c->id > STATE_MEMBER_ID_MAX) return apply_refuse(a, "Invalid master ID");
-    enum outcome_code code = begins ? record_ensure(a, c->id, c->peer, c->http, c->link) : OUTCOME_OK;
+    const bool by_operator =
+        c->step == MEMBER_REPLACE_STEP(DEMOTED) && c->peer && state_config(state)->level >= STANDBY_REQUEST_LEVEL;
+    enum outcome_code code = begins || by_operator ? record_ensure(a, c->id, c->peer, c->http, c->link) : OUTCOME_OK;
     if (code != OUTCOME_OK) return code;
     const struct member_record *found = state_member(state, c->id);
-    if (!found || found->demoting == begins) return OUTCOME_NO_CHANGE;
+    if (!found || (by_operator ? found->awaits_vote : found->demoting == begins)) return OUTCOME_NO_CHANGE;
     struct member_record *member = &state->members[found - state->members];
     member->demoting = begins;
     member->awaits_vote = c->step == MEMBER_REPLACE_STEP(DEMOTED);
