@@ -22,7 +22,7 @@ static const char order[] =
     "give rm; "
     "reservation ls add release; status; doctor; bundle; upgrade apply check convert; import mesos; events; incidents; "
     "task ls show logs stats exec attach history; agent ls demand release-brake; "
-    "agent drain undrain forget gone revoke; task kill; framework teardown; agent; "
+    "agent drain undrain forget gone revoke; host remove; task kill; framework teardown; agent; "
     "maintenance roll ls add cancel down up; framework ls; role ls show set reset; init; join; "
     "join-token create ls revoke; clone reset adopt; stop-tasks; master; "
     "members ls add promote demote remove replace transfer; login; logout; context ls use rm; "

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "cli/client/connection.h"
 #include "cli/operation/operation_print.h"
 #include "cli/service/stack_client.h"
 #include "cli/term/confirm.h"
@@ -13,6 +14,7 @@
 
 #define POLL_MS    500
 #define SILENCE_MS 1800000 /* the only master's host may be rebooting */
+#define REMOVED_MS 5000    /* of silence, after which this host's master counts as removed */
 #define LINE_BYTES 2100
 
 int operation_client_end(struct operation_client *c, int rc) {
@@ -58,9 +60,15 @@ static bool is_confirmed(struct operation_client *c, const OperationReport *r) {
     return false;
 }
 
+/* The admin socket's master relays all requests, and a removed master exits. */
+static bool has_lost_own_master(uint64_t heard_ms) {
+    return *connection_get()->socket && clock_mono_ms() - heard_ms > REMOVED_MS;
+}
+
 int operation_follow(struct operation_client *c, uint64_t number) {
     uint64_t heard_ms = clock_mono_ms();
     char last[LINE_BYTES] = "";
+    bool removes_master = false;
     c->client.sent = true;
     interrupt_catch();
     for (; !interrupted(); interrupt_sleep_ms(POLL_MS)) {
@@ -71,6 +79,7 @@ int operation_follow(struct operation_client *c, uint64_t number) {
         bool has_stopped = rc == ERR_NOT_FOUND || rc == ERR_FORBIDDEN;
         if (rc == 0) {
             heard_ms = clock_mono_ms();
+            removes_master = report->n_held_masters && !strcmp(report->kind, "host-remove");
             rc = c->on_report ? c->on_report(c, report) : 0;
             has_stopped = rc != 0 || (!has_status(report, "running") && !is_confirmed(c, report));
             if (rc == 0 && has_stopped) rc = operation_report_show(c, report);
@@ -78,6 +87,12 @@ int operation_follow(struct operation_client *c, uint64_t number) {
         }
         arena_done(&arena);
         if (has_stopped) return rc;
+        if (rc && removes_master && has_lost_own_master(heard_ms)) {
+            stack_report("this host's master does not respond; for the result, run conclave operation show %" PRIu64
+                         " --follow on another master",
+                         number);
+            return 1;
+        }
         if (clock_mono_ms() - heard_ms > SILENCE_MS)
             return err_wrap(&c->client.err, "the result is unknown (see conclave operation show)");
     }

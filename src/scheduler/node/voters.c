@@ -8,6 +8,7 @@
 #include "scheduler/node/keyring.h"
 #include "scheduler/node/master_zones.h"
 #include "scheduler/node/voter_policy.h"
+#include "scheduler/state/operations/cluster_ops.h"
 
 #define TRANSFER_PAUSE_MS 10000u /* each attempt holds back proposals, so a failed one is not repeated at once */
 
@@ -117,11 +118,22 @@ static void record(struct voters *voters, const struct command *command) {
     voters->recording = leader_propose(voters->lead, NULL, command, on_recorded, voters) == 0;
 }
 
+/* A host removal promotes a standby before its master leaves. Meanwhile, no other voter is surplus. */
+static bool is_master_leaving(const struct state *state, const struct voter_view *view) {
+    for (unsigned i = 0; i < view->count; i++) {
+        const struct cluster_op *op = state_op_holding_master(state, view->masters[i].id);
+        if (op && op->kind == OP_HOST_REMOVE) return true;
+    }
+    return false;
+}
+
 void voters_tick(struct voters *voters, const struct replica_status *status, uint64_t now_ms) {
     if (voters->recording) return;
     const struct voter_view view = view_of(voters->lead, status);
     const struct voter_step step = voter_policy_next(&view);
     const uint64_t id = view.masters[step.index].id;
+    const bool demotes = step.action == VOTER_TRANSFER || step.action == VOTER_BEGIN || step.action == VOTER_DEMOTE;
+    if (demotes && is_master_leaving(voters->lead->state, &view)) return;
     switch (step.action) {
     case VOTER_WAIT:
         break;

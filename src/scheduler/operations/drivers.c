@@ -4,6 +4,7 @@
 #include "scheduler/operations/keys/key_rotation.h"
 #include "scheduler/operations/operations.h"
 #include "scheduler/operations/roll/roll.h"
+#include "scheduler/operations/removal/removal.h"
 
 const struct op_driver *op_driver_of(enum op_kind kind) {
     static const struct op_driver *const drivers[OP_KINDS] = {
@@ -13,6 +14,7 @@ const struct op_driver *op_driver_of(enum op_kind kind) {
         [OP_SCHEDULE] = &schedule_driver,
         [OP_CERT_ROTATE] = &cert_rotation_driver,
         [OP_KEY_ROTATE] = &key_rotation_driver,
+        [OP_HOST_REMOVE] = &removal_driver,
     };
     return drivers[kind];
 }

@@ -49,6 +49,14 @@ static void agent_hold(struct apply *a, struct agent *agent, enum op_hold hold) 
     effect_agent(a, EFFECT_AGENT_CHANGED, agent);
 }
 
+/* A host that is being removed does not return, so its volumes move too. */
+static void volumes_evacuate(struct apply *a, struct agent *agent) {
+    if (!agent->drained) return;
+    agent_touch(a->state, agent);
+    agent->move_volumes = true;
+    volumes_forget_failures(a->state, agent);
+}
+
 void holds_change(struct apply *a, struct cluster_op *op, const Conclave__Log__ClusterOpStep *step) {
     const struct agent_set agents = {step->agents, step->n_agents};
     uint8_t numbers[OP_AGENTS_MAX * sizeof(uint32_t)], ids[OP_MASTERS_MAX * sizeof(uint64_t)];
@@ -58,7 +66,9 @@ void holds_change(struct apply *a, struct cluster_op *op, const Conclave__Log__C
     }
     for (size_t i = 0; i < step->n_agents; i++) {
         struct agent *agent = agent_get(a->state, step->agents[i]);
-        if (agent && (!agent->held || op->hold != step->hold)) agent_hold(a, agent, step->hold);
+        const bool changes = agent && (!agent->held || op->hold != step->hold);
+        if (changes) agent_hold(a, agent, step->hold);
+        if (changes && op->kind == OP_HOST_REMOVE) volumes_evacuate(a, agent);
         store_u32(numbers + i * sizeof(uint32_t), step->agents[i]);
     }
     for (size_t i = 0; i < step->n_masters; i++)

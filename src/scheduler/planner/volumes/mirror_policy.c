@@ -9,6 +9,7 @@
 #include "scheduler/state/command.h"
 #include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
+#include "scheduler/state/operations/cluster_ops.h"
 #include "scheduler/state/points/evicted_points.h"
 #include "scheduler/state/points/protections.h"
 #include "scheduler/state/points/trashed_replicas.h"
@@ -65,8 +66,15 @@ static bool is_evacuated(const struct review *r) {
            point_is_only_copy(r->state, r->point);
 }
 
+/* A host removal takes all points away, including the scheduled snapshots. */
+static bool is_on_removed_host(const struct review *r) {
+    const struct cluster_op *op = r->home && r->home->held ? state_op_running(r->state) : NULL;
+    return op && op->kind == OP_HOST_REMOVE && !r->volume && r->point->cause != POINT_CAUSE(EXPORT) &&
+           !point_is_mirrored(r->state, r->point);
+}
+
 static bool is_leaving(const struct review *r) {
-    return r->point->leaving || is_evacuated(r);
+    return r->point->leaving || is_evacuated(r) || is_on_removed_host(r);
 }
 
 /* ---- the home ---- */
