@@ -21,6 +21,7 @@ import { Login, Logout } from './screens/login.js';
 import { Machine } from './screens/machine.js';
 import { Machines } from './screens/machines.js';
 import { Masters } from './screens/masters.js';
+import { Operation, Operations } from './screens/operations.js';
 import { Overview } from './screens/overview.js';
 import { Roles } from './screens/roles.js';
 import { Secrets } from './screens/secrets.js';
@@ -35,9 +36,9 @@ import { Volumes } from './screens/volumes.js';
 
 const MENU = {
   Overview, Stacks, Services, Sites, Batches, Tasks, Volumes, Secrets, Machines, Masters, Frameworks, Roles, Incidents,
-  History,
+  Operations, History,
 };
-const DETAILS = { Service, Batch, Stack, Task, Machine, Incident };
+const DETAILS = { Service, Batch, Stack, Task, Machine, Incident, Operation };
 const root = document.documentElement;
 
 const find = () => open(Find, { screens: Object.keys(MENU) });

@@ -19,7 +19,7 @@ from own_api import get  # noqa: E402
 from shop import Shop, shop_spec, spec  # noqa: E402
 
 OUT = TOP / "build" / "screenshots"
-LISTS = {name: name for name in ("overview", "stacks", "services", "sites", "batches", "tasks", "volumes", "secrets", "machines", "masters", "frameworks", "roles", "incidents", "history")}
+LISTS = {name: name for name in ("overview", "stacks", "services", "sites", "batches", "tasks", "volumes", "secrets", "machines", "masters", "frameworks", "roles", "incidents", "operations", "history")}
 
 
 def stage_processors(node, percent: int) -> None:

@@ -16,7 +16,7 @@ SERVER = {"image": "IMAGE", "command": "httpd -f", "stop_signal": "SIGKILL", "re
 LABELS = {"traefik.enable": "true", "traefik.http.routers.site.rule": "Host(`site.example`)",
           "traefik.http.routers.site.tls": "true", "traefik.http.services.site.loadbalancer.server.port": "80"}
 SCREENS = {"Stacks", "Services", "Batches", "Tasks", "Volumes", "Secrets", "Machines", "Masters", "Roles", "Frameworks",
-           "Incidents", "History", "Sites"}
+           "Incidents", "Operations", "History", "Sites"}
 
 
 @pytest.fixture(scope="module")

@@ -9,7 +9,7 @@ const SECTIONS = {
   Apps: ['Stacks', 'Services', 'Sites', 'Batches', 'Tasks'],
   Data: ['Volumes', 'Secrets'],
   Cluster: ['Machines', 'Masters', 'Roles', 'Frameworks'],
-  Activity: ['Incidents', 'History'],
+  Activity: ['Incidents', 'Operations', 'History'],
 };
 
 // The screen of one item, such as "batch", belongs to its list.

@@ -10,6 +10,7 @@ import { ApplicationCard } from '../parts/applications.js';
 import { Badge, Bar, Card, Facts, Loaded } from '../parts/basics.js';
 import { Charts } from '../parts/charts.js';
 import { EventList } from '../parts/events.js';
+import { CurrentOperations, OPERATION_LEVEL } from '../parts/operations.js';
 import { Load, machineState, machineTone, NoMachines } from './machines.js';
 import { Alarms, isDown, lag, useMasters } from './masters.js';
 import { ServiceTable } from './services.js';
@@ -61,7 +62,7 @@ function Health({ from: { data: masters, error }, overview, machines }) {
           : html`<b>The cluster cannot tolerate a master failure.</b>`)}
       </p>
     </div>
-    <${Alarms} of=${cluster} />`;
+    <${Alarms} of=${cluster.level >= OPERATION_LEVEL ? { ...cluster, operation: undefined } : cluster} />`;
 }
 
 const MasterCards = ({ members }) => members && html`
@@ -113,6 +114,7 @@ export function Overview() {
   const more = ({ data }, screen) =>
     data?.left_out > 0 && html`<a href=${link(screen)}>${number(data.left_out)} more</a>`;
   return html`
+    <${CurrentOperations} level=${masters.data?.status?.level} />
     <${Health} from=${masters} overview=${overview.data} machines=${machines.data?.machines ?? []} />
     <${ApplicationCard} />
     <${MasterCards} members=${!masters.error?.status && masters.data?.status?.members} />
