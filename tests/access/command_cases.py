@@ -140,6 +140,14 @@ CONCURRENT = {
         conclave drill machine none --plan => 1 No active machine
         conclave drill zone none --plan => 1 No active zone
     """,
+    "operation": """
+        conclave operation ls
+        conclave operation show 999 => 1 not found
+        conclave operation pause 999 => 1 not found
+        conclave operation resume 999 => 1 not found
+        conclave operation cancel 999 => 1 not found
+        conclave host remove absent => 1 not found
+    """,
     "backup": """
         conclave backup status => 0 none
         conclave backup ls

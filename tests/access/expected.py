@@ -145,6 +145,9 @@ admin        200 POST   ca-rotations?dry_run=1 {}
 view         200 GET    drills
 view         404 GET    drills/999
 admin        400 POST   drills {"kind": "none"}
+view         200 GET    operations
+view         404 GET    operations/999
+admin        404 POST   operations/999/pause,operations/999/resume,operations/999/cancel,hosts/none/remove
 principal 200|307 GET   unknown-replicas
 principal 404|307 DELETE unknown-replicas/none
 operate      200 PUT    config {"history_tasks": 9000}

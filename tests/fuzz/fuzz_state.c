@@ -8,6 +8,7 @@
 
 #include "backup_random.h"
 #include "certificate_random.h"
+#include "cluster_op_random.h"
 #include "deployment_random.h"
 #include "drill_random.h"
 #include "base/check.h"
@@ -77,7 +78,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     for (int i = 0; i < STEPS_MAX && in.len > 0; i++) {
         uint32_t kind = input_below(&in, 16);
         if (kind != 15) {
-            struct made made = (kind == 6 || kind == 7   ? stock_random
+            struct made made = (kind == 6                ? stock_random
+                                : kind == 7              ? cluster_op_random
                                 : kind == 4 || kind == 5 ? batch_random
                                 : kind == 3              ? stack_file_random
                                 : kind == 2              ? point_random

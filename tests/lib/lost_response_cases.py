@@ -266,6 +266,21 @@ STORIES = {
         Step("conclave agent gone --force a2"),
         Step("conclave agent revoke a1"),
     ],
+    "operations": [
+        Step(
+            "conclave host remove a2 --detach",
+            before="conclave run --name pinned -u root --constraint node.hostname==a2 'exec sleep 999'",
+            after="test $(conclave operation ls | grep -c host-remove) = 1",
+        ),
+        Step("conclave operation pause 1 -d", "conclave operation resume 1 -d", "has running conclave operation ls"),
+        Step(
+            "conclave operation resume 1 -d",
+            "conclave operation pause 1",
+            "has paused conclave operation ls",
+            before="conclave operation pause 1",
+        ),
+        Step("conclave operation cancel 1"),
+    ],
     "members": [
         # The election after the kill may undo the transfer, which must not be made again then.
         Step("conclave members transfer 2>said || grep 'was not repeated' said", differs=True),

@@ -225,6 +225,12 @@ class Probes:
                 self.route_add("master", "POST", target, "{}")
             self.commands_add("backup unpin vault_notes POINT", "backup pin vault_notes POINT;backup cancel vault_notes")
             self.route_add("master", "POST", "volumes/VOLUME/cancel-backup", "{}")
+            self.commands_add("operation ls;operation show 1;host remove a1 --plan",
+                              "operation pause 1;operation resume 1;operation cancel 1")  # The drill has finished.
+            for target in "operations", "operations/1":
+                self.route_add("master", "GET", target)
+            for target in "operations/1/pause", "operations/1/resume", "operations/1/cancel", "hosts/a1/remove?dry_run=1":
+                self.route_add("master", "POST", target, "{}")
             for method in "PUT", "DELETE":
                 self.route_add("master", method, "restore-points/POINT/pin", "{}")
             self.all[route_subject("master", "POST", "deployments/submit", ""),

@@ -2,7 +2,7 @@ add_library(conclave_command_make STATIC ../lib/command_make.c ../lib/command_ra
   ../lib/maintenance_random.c ../lib/volume_random.c ../lib/role_random.c ../lib/network_random.c
   ../lib/secret_random.c ../lib/stack_random.c ../lib/stock_random.c ../lib/stock_draw.c ../lib/batch_random.c
   ../lib/point_random.c ../lib/backup_random.c ../lib/drill_random.c ../lib/deployment_random.c
-  ../lib/certificate_random.c ../lib/key_random.c)
+  ../lib/certificate_random.c ../lib/key_random.c ../lib/cluster_op_random.c)
 target_link_libraries(conclave_command_make PUBLIC conclave_core)
 target_include_directories(conclave_command_make PUBLIC ../lib)
 add_library(conclave_state_world STATIC ../lib/state_world.c ../lib/planner_rig.c ../lib/pool_oracle.c ../lib/pool_players.c
@@ -49,6 +49,7 @@ conclave_test(test_proxy_frames SOURCES test_proxy_frames.c LIBS conclave_schedu
 conclave_test(test_image_holds SOURCES test_image_holds.c LIBS conclave_agent_engine)
 conclave_test(test_secrets SOURCES test_secrets.c LIBS conclave_state_world conclave_scheduler)
 conclave_test(test_backup_policy SOURCES test_backup_policy.c backup_model.c LIBS conclave_state_world)
+conclave_test(test_cluster_ops SOURCES test_cluster_ops.c LIBS conclave_state_world)
 conclave_test(test_drills SOURCES test_drills.c LIBS conclave_state_world conclave_scheduler)
 conclave_test(test_point_mirrors SOURCES test_point_mirrors.c LIBS conclave_state_world conclave_scheduler)
 conclave_test(test_volume_activities SOURCES test_volume_activities.c LIBS conclave_core)

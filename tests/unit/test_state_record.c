@@ -9,6 +9,7 @@
 #include "backup_random.h"
 #include "certificate_random.h"
 #include "key_random.h"
+#include "cluster_op_random.h"
 #include "deployment_random.h"
 #include "drill_random.h"
 #include "base/rng.h"
@@ -302,6 +303,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     histories_meet(deployment_random, met);
     histories_meet(certificate_random, met);
     histories_meet(key_random, met);
+    histories_meet(cluster_op_random, met);
     assert_all_met(met);
     world_close(&w);
 }

@@ -48,7 +48,9 @@ REASONS = {
     "It needs a backup, and walks at most 100,000 restore points.": "command:backup_pin command:backup_unpin",
     "It needs an upload, and changes at most two records.": "command:backup_cancel command:backup_slow",
     "It needs a backup target, and names at most 2,000 agents.": "command:recovery_begin command:recovery_step",
-    "It copies at most 256 KiB, and names at most 1,000 agents.": "command:drill_begin command:drill_step",
+    "It copies at most 256 KiB, and names at most 1,000 agents.": """
+        command:drill_begin command:drill_step command:cluster_op_begin command:cluster_op_step
+        command:cluster_op_control""",
     "It changes one record, whose texts are bounded. Its route has a case, or the leader proposes it.": """
         command:acme_set command:certificate_fail command:certificate_request""",
     "It has no fields, and stores one idempotency key.": "command:request_record",

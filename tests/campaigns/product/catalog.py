@@ -13,6 +13,8 @@ Function = TypeVar("Function", bound=Callable[..., Any])
 EXCLUDED = {
     "It changes the set of hosts for good. The jepsen tests and host_changes.py do that under faults.": """
         members add, members replace, agent forget, agent gone, agent revoke""",
+    "It removes a host for good, or controls such work. test_host_removal.py does that under faults.": """
+        host remove, operation pause, operation resume, operation cancel""",
     "It is a remedy for a fault, so recovery.py runs it.": "join, members remove",
     "It is another front end for the requests of the batch commands.": "sbatch, srun, scancel, scontrol",
     "It needs a replicated volume, so only the DRBD profile runs it.": "volume verify, volume repair",
