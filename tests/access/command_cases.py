@@ -147,6 +147,8 @@ CONCURRENT = {
         conclave operation resume 999 => 1 not found
         conclave operation cancel 999 => 1 not found
         conclave host remove absent => 1 not found
+        conclave maintenance roll absent --reboot --plan => 1 was not found
+        conclave upgrade apply /etc/passwd => 64 is not a .deb or .rpm
     """,
     "backup": """
         conclave backup status => 0 none

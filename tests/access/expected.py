@@ -145,6 +145,8 @@ admin        200 POST   ca-rotations?dry_run=1 {}
 view         200 GET    drills
 view         404 GET    drills/999
 admin        400 POST   drills {"kind": "none"}
+admin        400 POST   rolls,upgrades {}
+admin        400 POST   upgrades/package?hash=none&length=1
 view         200 GET    operations
 view         404 GET    operations/999
 admin        404 POST   operations/999/pause,operations/999/resume,operations/999/cancel,hosts/none/remove

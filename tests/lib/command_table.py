@@ -31,6 +31,9 @@ EXEMPT = {
     "It changes only a file on an agent. test_missing_disks.py repeats it.": "agent accept-mount",
     "It injects and judges its own fault. test_drill_rules.py resends its request.": """
         drill leader, drill machine, drill zone""",
+    "It needs systemd hosts or a second run, and its request takes the same path as that of host remove.": """
+        maintenance roll, upgrade apply, key rotate, cert rotate""",
+    "It reads from the masters, and writes only on its own machine.": "key show, cert trust, cert bundle",
     "It asks one master for a snapshot, which changes no state.": "snapshot save",
     # first_user_make() and joins_print() in src/cli/setup/init.c
     "It connects only to its own host's master, and changes only a cluster with one master or no users.": "init",

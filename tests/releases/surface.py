@@ -227,6 +227,9 @@ class Probes:
             self.route_add("master", "POST", "volumes/VOLUME/cancel-backup", "{}")
             self.commands_add("operation ls;operation show 1;host remove a1 --plan",
                               "operation pause 1;operation resume 1;operation cancel 1")  # The drill has finished.
+            self.commands_add("maintenance roll --reboot --plan", "upgrade apply absent.deb")
+            for target in "rolls", "upgrades", "upgrades/package":
+                self.route_add("master", "POST", target, "{}")
             for target in "operations", "operations/1":
                 self.route_add("master", "GET", target)
             for target in "operations/1/pause", "operations/1/resume", "operations/1/cancel", "hosts/a1/remove?dry_run=1":

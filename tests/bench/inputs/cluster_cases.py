@@ -21,7 +21,8 @@ PLAIN = """/ /page /health /ready /version /redirect /metrics /metrics/snapshot 
     images/upload survival unknown-replicas restore-points volume-jobs volume-snapshots volume-protections mounts/accept
     backups backups/status backups/target backups/key backups/runs backups/tests backups/recovery
     backups/recovery/machines backups/recovery/volumes backups/recovery/finish backups/recovery/start drills
-    incidents operations hosts""".split()
+    incidents operations hosts rolls upgrades upgrades/package key-rotations key-rotations/recovery-key
+    ca-rotations""".split()
 ]
 
 
