@@ -10,7 +10,7 @@ import pytest
 from backup_site import BackupSite
 from cluster import Endpoint, connect
 from marks import needs_root
-from rotations import kill_leader_at_each_step, latest, stopped
+from rotations import backed_up, kill_leader_at_each_step, latest, stopped
 from secured import request_text
 from testbed import PATIENCE, Testbed, isolate, until
 from testbed.machine import CRASH
@@ -91,7 +91,7 @@ def assert_replaced(site, old: str) -> None:
     assert new.count(BEGIN) == 1 and new not in old
     assert not list(site.where.glob("*-tls/*.next"))
     for name in "ca.pem", "ca.key":
-        stored = site.target.restic(site.key, None, "dump", "--no-lock", "latest", f"/{name}")
+        stored = backed_up(site, site.key, f"/{name}")
         assert {(site.files(master) / name).read_text() for master in site.masters} == {stored}
     until("all hosts are connected", site.is_whole)
 
@@ -173,8 +173,7 @@ def test_it_waits_for_a_voter_that_is_off(site):
 
 def test_it_survives_a_killed_leader_at_each_step(site):
     old, running = site.bundle(site.masters[0]), site.copies("rows-db")[0]["task"]
-    site.cli("cert", "rotate", "--detach")
-    print(kill_leader_at_each_step(site))
+    print(kill_leader_at_each_step(site, "ca-rotations"))
     new = site.files(site.masters[0]) / "ca.pem"
     site.cli("login", site.cluster.http, "--ca", new, stdin=site.cluster.admin, CONCLAVE_TOKEN="")
     assert_replaced(site, old)

@@ -10,7 +10,7 @@ from backup_site import BackupSite
 from backup_targets import password, repository_of
 from marks import needs_root
 from offsite_restore import master_restore
-from rotations import kill_leader_at_each_step, latest, restart
+from rotations import backed_up, kill_leader_at_each_step, latest, restart
 from testbed import Testbed, isolate, until
 from testbed.machine import CRASH
 
@@ -43,10 +43,6 @@ def keys_in(text: str) -> set[str]:
 
 def keys_of(master) -> set[str]:
     return keys_in((master.dir / "secrets.key").read_text())
-
-
-def backed_up(site, key: str, name: str) -> str:
-    return site.target.restic(key, None, "dump", "--no-lock", "latest", name)
 
 
 def backed_up_word(site, key: str) -> str:
@@ -145,8 +141,7 @@ def test_a_canceled_rotation_changes_nothing(site):
 
 def test_it_survives_a_killed_leader_at_each_step(site):
     old_keys, running, word = keys_of(site.leading()), tasks(site), site.rewrite("rows")
-    site.cli("key", "rotate", "--detach")
-    print(kill_leader_at_each_step(site))
+    print(kill_leader_at_each_step(site, "key-rotations"))
     assert backed_up_word(site, site.must("backup", "key").strip()) == word
     until("the old keys are gone", lambda: not any(keys_of(master) & old_keys for master in site.masters))
     assert tasks(site) == running
