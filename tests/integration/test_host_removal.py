@@ -170,7 +170,8 @@ def test_a_host_that_dies_during_its_drain_needs_a_new_confirmation(where):
         assert "no other machine can take volume db" in bed.text("host", "remove", "a2", "--yes", status=1)
 
         # A copy that cannot move keeps the removal in its drain.
-        bed.cli("run", "--name", "pinned", *QUICK, "--drain", "0s", "--constraint", "node.hostname==a3", "exec sleep 999")
+        pinned = "--drain", "0s", "--constraint", "node.hostname==a3"
+        bed.cli("run", "--name", "pinned", *QUICK, *pinned, "exec sleep 999")
         number = start(bed, "a3")
         await_report(bed, number, "waiting_for", "conclave why pinned")
         assert agent_row(bed, "a3")["move_volumes"]

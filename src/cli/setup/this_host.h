@@ -31,12 +31,13 @@ struct this_host {
     bool has_peers;      /* that directory has met other masters */
 };
 
-#define THIS_HOST_FLAGS(h)                                                                                               \
-    {"advertise", FLAG_STRING, &(h).advertise, 1,                                                                        \
-     100,         false,       "HOST",         "address or name that other hosts use to reach this host"},               \
-        {"zone", FLAG_STRING, &(h).zone, 1, 100, false, "NAME", "zone of this host's master and agent, such as a rack"}, \
-    {                                                                                                                    \
-        "no-agent", FLAG_BOOL, &(h).no_agent, 0, 0, false, "", "run only a master, so that no tasks run on this host"    \
+#define THIS_HOST_ZONE_FLAG(h)                                                                                         \
+    { "zone", FLAG_STRING, &(h).zone, 1, 100, false, "NAME", "zone of this host's master and agent, such as a rack" }
+#define THIS_HOST_FLAGS(h)                                                                                             \
+    {"advertise", FLAG_STRING, &(h).advertise, 1,                                                                      \
+     100,         false,       "HOST",         "address or name that other hosts use to reach this host"},             \
+        THIS_HOST_ZONE_FLAG(h), {                                                                                      \
+        "no-agent", FLAG_BOOL, &(h).no_agent, 0, 0, false, "", "run only a master, so that no tasks run on this host"  \
     }
 
 /* Returns ERR_INVALID if a flag has a value with which the master or the agent would not start. */
