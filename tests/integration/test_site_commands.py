@@ -111,6 +111,7 @@ def test_unusable_files_are_explained(sites: Sites, tmp_path: Path) -> None:
         ((cut, key), "is truncated"),
         ((chain, other[1]), "does not belong to the first certificate"),
         (other, "not valid for red.localhost"),
+        (certificate_make(tmp_path, "red.localhost", usage="clientAuth"), "allows serverAuth"),
     ]:
         done = sites.cluster.cli(sites.tokens["red"], "site", "set-cert", "red.localhost", "--cert", str(files[0]),
                                  "--key", str(files[1]))

@@ -14,12 +14,13 @@ PREFIX = "/conclave/v1"
 NEW_KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
 
 
-def certificate_make(directory: Path, *names: str, days: int = 90) -> tuple[Path, Path]:
+def certificate_make(directory: Path, *names: str, days: int = 90, usage: str = "") -> tuple[Path, Path]:
     """Returns the files of a self-signed certificate and its key."""
     stem = f"{len(list(directory.glob('*.crt')))}"
     chain, key = directory / f"{stem}.crt", directory / f"{stem}.key"
     alternatives = "subjectAltName=" + ",".join(f"DNS:{name}" for name in names)
     subject = ["-subj", "/O=Test authority", "-addext", alternatives, "-days", str(days)]
+    subject += ["-addext", f"extendedKeyUsage={usage}"] if usage else []
     command = ["openssl", "req", "-x509", *NEW_KEY, *subject, "-keyout", str(key), "-out", str(chain)]
     subprocess.run(command, check=True, capture_output=True)
     return chain, key

@@ -133,14 +133,17 @@ static int key_read(const char *pem, const X509 *certificate, struct arena *aren
     return rc;
 }
 
-static int leaf_read(const X509 *leaf, const char *key, struct arena *arena, struct x509_chain *ret, struct err *err) {
+static int leaf_read(X509 *leaf, const char *key, struct arena *arena, struct x509_chain *ret, struct err *err) {
     ret->names = names_read(leaf, arena);
     ret->issuer = issuer_read(leaf, arena);
     ret->begins_wall_ms = wall_ms_of(X509_get0_notBefore(leaf));
     ret->expires_wall_ms = wall_ms_of(X509_get0_notAfter(leaf));
     if (!ret->names || !ret->issuer) return err_set(err, ERR_LIMIT, "the certificate has too many names");
     if (ret->begins_wall_ms >= ret->expires_wall_ms) return err_set(err, ERR_INVALID, "the certificate is never valid");
-    return key ? key_read(key, leaf, arena, ret, err) : 0;
+    if (!key) return 0;
+    if (!(X509_get_extended_key_usage(leaf) & (XKU_SSL_SERVER | XKU_ANYEKU)))
+        return err_set(err, ERR_INVALID, "browsers do not accept this certificate: use one that allows serverAuth");
+    return key_read(key, leaf, arena, ret, err);
 }
 
 int x509_chain_read(const char *chain, const char *key, struct arena *arena, struct x509_chain *ret, struct err *err) {

@@ -24,7 +24,8 @@ struct x509_chain {
     char *key; /* encoded again, if one was given */
 };
 
-/* `key` may be NULL. Otherwise it must belong to the first certificate. ERR_INVALID, ERR_LIMIT. */
+/* `key` may be NULL. Otherwise it must belong to the first certificate, which must be one for a server. ERR_INVALID,
+ * ERR_LIMIT. */
 int x509_chain_read(const char *chain, const char *key, struct arena *arena, struct x509_chain *ret, struct err *err);
 /* Sets the public fields of the command, which then borrows from the chain. */
 void x509_chain_describe(const struct x509_chain *chain, Conclave__Log__CertificateSet *ret);
