@@ -72,7 +72,8 @@ static void key_create(struct op_run *run, struct key_run *own, Progress *p) {
         phase_set(p, PHASE(DISTRIBUTE));
         op_step(run, "sending the new key of the secrets to the masters");
     }
-    explicit_bzero(&own->made, sizeof own->made);
+    explicit_bzero(own->made.items, sizeof own->made.items);
+    own->made.count = 0;
 }
 
 /* Returns true if every connected master and a majority of the voters have the key. */
