@@ -228,6 +228,10 @@ void replica_note(struct replica *replica, uint64_t id, const uint8_t *data, siz
     fake.notes++;
 }
 
+void replica_snapshot_wanted(struct replica *replica, uint64_t index) {
+    (void)replica, (void)index;
+}
+
 void replica_status(struct replica *replica, struct replica_status *ret) {
     (void)replica;
     *ret = (struct replica_status){.node_id = 1, .peer_count = fake.followers};
