@@ -181,8 +181,12 @@ def proxy_process(bed) -> int:
 
 def test_a_proxy_that_crashes_on_a_full_disk_comes_back(bed):
     disk = bed.agents[0].dir
+    bed.until("the reserve", lambda: any(disk.glob("**/containers/*/*/reserve")), pause=0.3)
     tool("mount", "-o", f"remount,size={shutil.disk_usage(disk).used + (1 << 20)}", disk)
     bed.until("the alarm", lambda: "AGENT_DISK_FULL" in str(bed.get("status")), pause=0.3)
+    with contextlib.suppress(OSError):
+        (disk / "ballast").write_bytes(bytes(64 << 20))
+    assert shutil.disk_usage(disk).free == 0
     crashed = proxy_process(bed)
     assert crashed
     os.kill(crashed, signal.SIGKILL)

@@ -44,9 +44,10 @@ struct local_restart {
     struct instance *task;
     struct queue in_all, in_held;
     struct restart_record record;
-    bool is_settled; /* a leader has given this process its final response */
-    uint64_t ask_ms; /* when to ask for the policy */
-    void *secrets;   /* a mapping of SHIM_FD_SECRETS, which needs no descriptor; or NULL */
+    bool is_settled;  /* a leader has given this process its final response */
+    bool has_reserve; /* restart_space_reserve has succeeded for this run */
+    uint64_t ask_ms;  /* when to ask for the policy */
+    void *secrets;    /* a mapping of SHIM_FD_SECRETS, which needs no descriptor; or NULL */
     size_t secrets_size;
     /* The rest describes a held exit. */
     struct exit_record end;
@@ -184,6 +185,13 @@ bool local_restart_needs_image(const struct instance *task) {
     return c && task->has_image && (is_held(c) || task->workload.state == WORKLOAD_PREPARING);
 }
 
+/* A restart in progress needs the space that the reserve has released, so only a running copy takes it. */
+static void reserve_refresh(struct local_restart *c) {
+    if (c->has_reserve || !c->record.has_policy || !fabric_task_has_all_networks(c->task)) return;
+    if (c->task->workload.state == WORKLOAD_RUNNING)
+        c->has_reserve = restart_space_reserve(c->owner->options.store, c->task);
+}
+
 static void restart_log(const struct local_restart *c) {
     const char *id = c->task->key.task_id;
     if (c->end.kind == EXIT_NOT_RUN)
@@ -204,6 +212,7 @@ static void restart(struct local_restart *c) {
     c->record.failures = c->failures_after;
     c->record.unreported += c->end.kind != EXIT_NOT_RUN;
     c->restarted_ms = clock_mono_ms();
+    c->has_reserve = false;
     restart_log(c);
     record_save(c);
     workload_restart(&task->workload, task->prepared);
@@ -327,6 +336,7 @@ void local_restarts_tick(struct local_restarts *r) {
     for (struct queue *q = r->all.next; q != &r->all; q = q->next) {
         struct local_restart *c = QUEUE_ENTRY(q, struct local_restart, in_all);
         if (c->record.has_policy && record_refresh(c)) record_save(c);
+        reserve_refresh(c);
         if (asks < ASKS_PER_TICK && now_ms >= c->ask_ms) asks += policy_ask(c);
         /* The masters consider this copy running, so they would never replace it. */
         uint64_t since_ms = c->restarted_ms > r->leader_changed_ms ? c->restarted_ms : r->leader_changed_ms;

@@ -18,6 +18,10 @@
 #define RECORD_BYTES  256
 #define RECORD_FIELDS 11
 
+#define RESERVE_FILE      "reserve"
+#define RESERVE_BYTES     (1 << 20)
+#define RESERVE_BYTES_MIN (64 << 10)
+
 int restart_record_write(const struct store *store, const struct instance *task, const struct restart_record *record,
                          struct err *err) {
     const struct restart_policy *p = &record->policy;
@@ -47,6 +51,18 @@ struct restart_record restart_record_read(const struct store *store, const struc
     return ret;
 }
 
+bool restart_space_reserve(const struct store *store, const struct instance *task) {
+    char path[TASK_PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/" RESERVE_FILE, task->path);
+    int fd = openat(store->work_fd, path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (fd < 0) return false;
+    off_t bytes = RESERVE_BYTES;
+    while (bytes >= RESERVE_BYTES_MIN && fallocate(fd, 0, 0, bytes) != 0)
+        bytes /= 2;
+    (void)close(fd);
+    return bytes == RESERVE_BYTES;
+}
+
 static int file_remove(int work_fd, const char *directory, const char *name, struct err *err) {
     char path[TASK_PATH_MAX + 32];
     (void)snprintf(path, sizeof path, "%s/%s", directory, name);
@@ -68,8 +84,8 @@ static int sandbox_entry_check(int work_fd, const char *sandbox, const char *nam
 
 int restart_files_reset(const struct store *store, const struct instance *task, struct err *err) {
     static const char *const of_task[] = {"hosts", "hostname", "resolv.conf"};
-    static const char *const of_container[] = {SWITCHBOARD_SOCKET, PREPARER_JOINED, PREPARER_GATEWAY_DNS,
-                                               PREPARER_GUARDED,   "exit",          "up"};
+    static const char *const of_container[] = {
+        SWITCHBOARD_SOCKET, PREPARER_JOINED, PREPARER_GATEWAY_DNS, PREPARER_GUARDED, "exit", "up", RESERVE_FILE};
     char directory[TASK_PATH_MAX], sandbox[TASK_PATH_MAX], marker[TASK_PATH_MAX], previous[TASK_PATH_MAX];
     int fd = store->work_fd;
     CHECK(task->path);

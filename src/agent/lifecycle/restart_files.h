@@ -2,6 +2,7 @@
  * The files that a local restart (local_restart.h) needs in a container's directory.
  *
  *   restart        the copy's restart policy and counts, as one line of text; it contains no secret
+ *   reserve        disk space that is set aside for a restart on a full disk
  *   started.last   the start marker of the previous run (PREPARER_RESTARTED) */
 #ifndef CONCLAVE_AGENT_LIFECYCLE_RESTART_FILES_H
 #define CONCLAVE_AGENT_LIFECYCLE_RESTART_FILES_H
@@ -24,7 +25,11 @@ int restart_record_write(const struct store *store, const struct instance *task,
 /* Returns an empty record if the file is missing or damaged. */
 struct restart_record restart_record_read(const struct store *store, const struct instance *task);
 
-/* Lets a new shim start from the directory. No process of the task may be left. The sandbox and the output stay. */
+/* Sets aside as much space as it can get, up to what a restart needs. Returns whether it got all of that. */
+bool restart_space_reserve(const struct store *store, const struct instance *task);
+
+/* Lets a new shim start from the directory. No process of the task may be left. The sandbox and the output stay,
+ * and the reserved space is released. */
 int restart_files_reset(const struct store *store, const struct instance *task, struct err *err);
 /* For an agent that resumes a task. Returns whether the task was ever restarted. If the previous agent died during a
  * restart, this keeps a shim that is still coming up from starting the command unobserved. */
