@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which hosts run the proxy on every host, and which image it gets. A BusyBox web server stands in for Traefik."""
 
+import shutil
+
 import pytest
 import releases
 from images import entry
@@ -75,6 +77,48 @@ def test_the_proxy_follows_the_masters_and_not_an_agents_own_claim(bed):
     bed.cli("proxy", "up", "--hosts", "masters,a1", "--detach")
     hosts_become(bed, "a1", "a2")
     assert "running on a1" in bed.text("proxy", "status", status=None)
+
+
+def masters_restore(bed) -> None:
+    """Returns when the planner has judged every agent, which it does before a new global service gets its copies."""
+    master = bed.masters[0]
+    bed.cli("snapshot", "save", bed.where / "state")
+    master.kill()
+    master.reap()
+    shutil.rmtree(master.dir)
+    bed.cli("snapshot", "restore", bed.where / "state", "--peers", f"1={master.host}", f"1={master.dir}")
+    master.start()
+    bed.leader()
+    service = {"image": bed.image, "command": "sleep 999", "deploy": {"mode": "global"}}
+    bed.up("all", {"services": {"one": service}}, "-d")
+    until("the global service", lambda: sum(copy["ready"] for copy in bed.copies("all-one", status=None)) == 3)
+
+
+def test_a_restore_keeps_the_proxies_of_former_masters_until_an_operator_decides(bed):
+    def tasks() -> dict[str, str]:
+        return {copy["host"]: copy["task"] for copy in bed.copies(PROXY, status=None) if copy["ready"]}
+
+    a1, a2, _ = bed.agents
+    master_add(bed, a1.host)
+    bed.cli("proxy", "up", "--hosts", "masters")
+    hosts_become(bed, "a1", "a2")
+    before = tasks()
+    masters_restore(bed)
+    assert len(bed.get("members")["members"]) == 1 and tasks() == before
+
+    a1.kill()
+    a1.reap()
+    a1.arguments += ["--attributes", "registers:again"]
+    a1.start()
+    rejoined = master_add(bed, a2.host)
+    hosts_become(bed, "a1", "a2")
+    assert tasks() == before
+
+    bed.cli("members", "remove", rejoined)
+    hosts_become(bed, "a1")
+    assert tasks() == {"a1": before["a1"]}
+    bed.cli("proxy", "up", "--hosts", "a2", "--detach")
+    hosts_become(bed, "a2")
 
 
 def test_a_client_that_does_not_know_the_proxys_key_cannot_drop_it(bed):

@@ -130,6 +130,7 @@ def test_a_removed_certificate_is_served_until_its_names_have_new_ones(bed):
     bed.cli("site", "set-cert", "one.test", "--cert", supply_files[0], "--key", supply_files[1])
     bed.up("pair", site_stack({"pair.rule": "Host(`one.test`) || Host(`two.test`)"}), "--detach")
     bed.pebble.names_point(dict.fromkeys((*NAMES, *names), bed.host))
+    bed.until("the routes", lambda: bed.site("two.test").get("routes"))
     old = ssl.PEM_cert_to_DER_cert(supply_files[0].read_text())
     bed.until("the supplied certificate", lambda: served(bed, "two.test") == old)
 
@@ -150,6 +151,31 @@ def test_a_compromised_certificate_is_dropped_although_no_other_can_be_ordered(b
     with bed.pebble.outage("reject"):
         bed.cli("site", "rm-cert", "--now", "own.test")
         bed.until("the end of the certificate", lambda: served(bed, "own.test") != compromised)
+
+
+def test_a_removal_fails_while_a_proxy_may_still_serve_the_certificate(bed):
+    def store(name: str) -> str:
+        chain, key = certificate_make(bed.where, name)
+        return bed.text("site", "set-cert", name, "--cert", chain, "--key", key)
+
+    agent, files = bed.agents[0], certificate_make(bed.where, "own.test")
+    outdated = f"may still serve an earlier certificate on {agent.name}"
+    supply(bed, "own.test", *files)
+    store("unused.test")  # It has no route, so it is no site once it is removed.
+    compromised = served(bed, "own.test")
+    agent.kill(signal.SIGSTOP)  # Its link stays open at first, so the leader can send the change.
+    try:
+        removals = [bed.spawn("site", "rm-cert", "--now", name) for name in ("own.test", "unused.test")]
+        assert outdated in store("twin.test")
+        for removal in removals:
+            said = "".join(filter(None, removal.communicate()))
+            assert removal.returncode == 1 and outdated in said and "systemctl restart conclave-agent" in said, said
+        assert served(bed, "own.test") == compromised
+        assert outdated in bed.text("site", "show", "own.test")
+    finally:
+        agent.kill(signal.SIGCONT)
+    bed.until("the receipt", lambda: outdated not in bed.text("site", "show", "own.test"), pause=0.3)
+    bed.until("the end of the certificate", lambda: served(bed, "own.test") != compromised)
 
 
 def test_a_certificate_without_its_intermediate_is_a_problem(bed):

@@ -11,6 +11,7 @@
 #include "agent/network/proxy_directory.h"
 #include "agent/network/rules.h"
 #include "base/log.h"
+#include "wire/overlay/proxy_receipt.h"
 #include "wire/protobuf.h"
 
 _Static_assert(PROXY_FILE_COPIES_MAX == NETVIEW_COPIES_MAX, "the proxy gets all copies of a view");
@@ -34,7 +35,7 @@ void proxy_writer_done(struct proxy_writer *w) {
         secret_clear(&w->incoming[i]);
         w->unsaved[i] = false;
     }
-    w->written = 0;
+    w->written = w->unconfirmed = 0;
 }
 
 static void report_send(struct proxy_writer *w) {
@@ -45,6 +46,15 @@ static void report_send(struct proxy_writer *w) {
     held.digests = digests;
     held.n_digests = w->active ? PROXY_FILE_PARTS : 0;
     w->owes_report = w->options->send(w->options->ctx, CONCLAVE__LINK__FRAME_TYPE__PROXY_FILE_HELD, &held.base) != 0;
+}
+
+static void receipt_send(struct proxy_writer *w) {
+    Conclave__Networks__ProxyFileHeld held = CONCLAVE__NETWORKS__PROXY_FILE_HELD__INIT;
+    uint64_t digests[PROXY_RECEIPT_DIGESTS] = {[PROXY_FILE_PARTS] = w->unconfirmed};
+    held.digests = digests;
+    held.n_digests = PROXY_RECEIPT_DIGESTS;
+    if (w->options->send(w->options->ctx, CONCLAVE__LINK__FRAME_TYPE__PROXY_FILE_HELD, &held.base) == 0)
+        w->unconfirmed = 0;
 }
 
 void proxy_writer_welcome(struct proxy_writer *w) {
@@ -59,6 +69,7 @@ static int part_replace(struct proxy_writer *w, uint32_t part, struct err *err) 
         struct buf received = next;
         buf_init(&next, PROXY_FILE_BYTES_MAX);
         const bool is_valid = proxy_file_keep_certificates(&received, &w->parts[part], &next);
+        if (is_valid) w->unconfirmed = proxy_file_digest(&received);
         secret_clear(&received);
         if (!is_valid) {
             secret_clear(&next);
@@ -162,5 +173,6 @@ void proxy_writer_follow(struct proxy_writer *w, const struct topology *p) {
     if (file_update(w, p, &file, &err) && !w->failure.code)
         log_event(LOG_ERROR, "proxy_file_not_written", "%s; the proxy keeps its previous configuration", err.text);
     w->failure = err;
+    if (w->unconfirmed && !w->unsaved[PROXY_FILE_CERTIFICATES]) receipt_send(w);
     buf_done(&file);
 }

@@ -3,15 +3,22 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "cli/service/project.h"
 #include "cli/service/show.h"
 #include "cli/site/order_wait.h"
 #include "cli/site/pem.h"
+#include "cli/term/interrupt.h"
 #include "net/tls_cert.h"
 #include "scheduler/state/sites/certificates.h"
+#include "wire/overlay/proxy_receipt.h"
 
 #define FILE_BYTES_MAX (1u << 20)
 #define WAIT_MAX_MS    86400000
+#define SUPPLY_MS      3000 /* These two limit the wait for the proxy's hosts. */
+#define REMOVAL_MS     10000
+#define POLL_MS        100
+#define RELOAD_MS      300 /* for Traefik, which reads a changed file within 100 ms */
 
 struct change {
     struct service_client client;
@@ -51,6 +58,19 @@ static int order_cause(struct change *s, const struct api_call *call, const char
 static int change_end(struct change *s, int rc, const Conclave__Sites__Changed *changed) {
     if (rc == 0 && changed && s->client.o.output != OUTPUT_TABLE) print_row(&changed->base);
     return service_client_end(&s->client, rc);
+}
+
+/* Waits until every host of the proxy has the current certificates. Sets *ret to a text about the others, or NULL. */
+static int delivery_wait(struct change *s, uint64_t limit_ms, const char **ret) {
+    struct service_client *c = &s->client;
+    for (const uint64_t end_ms = clock_mono_ms() + limit_ms;; interrupt_sleep_ms(POLL_MS)) {
+        SiteList *list = NULL;
+        int rc = site_get(c, s->name, &c->arena, &list);
+        if (rc && rc != ERR_NOT_FOUND) return rc;
+        const char *text = rc ? c->err.text : list->sites[0]->note;
+        *ret = text ? strstr(text, OUTDATED_HOSTS_TEXT) : NULL;
+        if (!*ret || clock_mono_ms() >= end_ms || interrupted()) return 0;
+    }
 }
 
 /* ---- set-cert ---- */
@@ -93,6 +113,8 @@ static void supplied_report(struct change *s) {
     struct service_client *c = &s->client;
     SiteList *list = NULL;
     char when[32];
+    const char *outdated;
+    if (!s->detach) (void)delivery_wait(s, SUPPLY_MS, &outdated); /* The site's note has the result. */
     const SiteRow *site = site_get(c, s->name, &c->arena, &list) ? NULL : list->sites[0];
     const SiteCertificate *certificate = site ? site->certificate : NULL;
     if (certificate && certificate->has_expires_wall_ms && !strcmp(certificate->source, "supplied"))
@@ -172,6 +194,24 @@ int site_set_cert_main(int argc, char **argv) {
 
 /* ---- rm-cert and renew ---- */
 
+static int removal_confirm(struct change *s) {
+    struct service_client *c = &s->client;
+    const char *outdated = NULL;
+    int rc = delivery_wait(s, REMOVAL_MS, &outdated);
+    if (rc) return err_wrap(&c->err, "the certificate was removed, but the proxy may still serve it");
+    if (!outdated) {
+        interrupt_sleep_ms(RELOAD_MS);
+        return 0;
+    }
+    c->says_on_stderr = true;
+    service_say(c, "conclave: %s: the certificate was removed from the cluster's state, but %s", s->name, outdated);
+    service_say(c,
+                "Run systemctl restart conclave-agent there, or power the host off; see conclave agent ls. Then check "
+                "with conclave site show '%s'",
+                s->name);
+    return 1;
+}
+
 CLI_COMMAND("site", "rm-cert", site_rm_cert_main, "NAME", .help = "remove a supplied or wildcard certificate",
             .about = "The cluster then orders a certificate for each site that was served with it. The removed one is "
                      "served until then, unless you pass --now.");
@@ -187,6 +227,7 @@ int site_rm_cert_main(int argc, char **argv) {
     if (site_name_parse(argv[rest], s.name, &s.client.err)) return usage_error(&s.client.err);
     int rc = service_post(&s.client, API(delete_site_certificate, &changed, .name = s.name, .immediately = s.now),
                           &s.client.sent);
+    if (rc == 0 && s.now) rc = removal_confirm(&s);
     if (rc == 0) service_say(&s.client, "%s: certificate removed", s.name);
     if (rc == 0 && changed && changed->still_served)
         service_say(&s.client,

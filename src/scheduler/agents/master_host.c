@@ -4,10 +4,16 @@
 #include <string.h>
 
 #include "net/address.h"
+#include "scheduler/agents/private.h"
 #include "scheduler/node/members.h"
+#include "scheduler/state/networks.h"
+#include "scheduler/state/services/services.h"
 #include "services/spec/authority.h"
 
 #define IPV4_MAPPED_PREFIX "::ffff:"
+
+/* The agent has CAPABILITY_ON_MASTER_HOST only because of the time before a restore. It cannot claim this either. */
+#define CAPABILITY_ON_FORMER_MASTER_HOST (UINT64_C(1) << 61)
 
 static bool has_host(const char *endpoint, const char *host) {
     struct address address;
@@ -35,8 +41,48 @@ static bool is_on_master_host(const struct agents *a, const struct agent_link *l
     return address_is_loopback(peer) || is_master_address(a->lead, peer->host);
 }
 
+static bool selects_only_as_master(const struct version *version, const struct agent *agent) {
+    const char *hosts = version ? spec_proxy_hosts(version->parsed) : NULL;
+    return hosts && proxy_hosts_include(hosts, agent->id, true) && !proxy_hosts_include(hosts, agent->id, false);
+}
+
+/* A restore clears the capabilities, so only a copy of the proxy shows that the host had a master. The removal of a
+ * master leaves them, so its host does not qualify. */
+static bool had_master_before_restore(const struct state *state, const struct agent *agent) {
+    if (agent->capabilities) return agent->capabilities & CAPABILITY_ON_FORMER_MASTER_HOST;
+    for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task))
+        if (task->in_slot && !task->kill_wanted && selects_only_as_master(copy_version(state, task), agent))
+            return true;
+    return false;
+}
+
+void link_master_host_recall(const struct agents *a, struct agent_link *l, const struct agent *agent) {
+    l->capabilities &= ~CAPABILITY_ON_FORMER_MASTER_HOST;
+    if (agent && had_master_before_restore(a->lead->state, agent)) l->capabilities |= CAPABILITY_ON_FORMER_MASTER_HOST;
+}
+
+void link_capabilities_take(struct agent_link *l, uint64_t capabilities) {
+    l->capabilities &= CAPABILITY_ON_FORMER_MASTER_HOST;
+    l->capabilities |= capabilities & ~CAPABILITY_ON_FORMER_MASTER_HOST;
+}
+
+static bool proxy_needs_master_host(const struct state *state, const struct agent *agent) {
+    for (const struct service *v = NULL; (v = state_service_next(state, v ? v->number : 0));)
+        if (!v->removed && selects_only_as_master(state_version(state, v->version), agent)) return true;
+    return false;
+}
+
 void link_master_host_update(const struct agents *a, struct agent_link *l, const struct agent *agent) {
-    l->capabilities &= ~CAPABILITY_ON_MASTER_HOST;
-    if ((l->capabilities & CAPABILITY_SERVES_PROXY) && is_on_master_host(a, l, agent))
+    const bool is_former = l->capabilities & CAPABILITY_ON_FORMER_MASTER_HOST;
+    l->capabilities &= ~(CAPABILITY_ON_MASTER_HOST | CAPABILITY_ON_FORMER_MASTER_HOST);
+    if (!(l->capabilities & CAPABILITY_SERVES_PROXY)) return;
+    if (is_on_master_host(a, l, agent))
         l->capabilities |= CAPABILITY_ON_MASTER_HOST;
+    else if (is_former && proxy_needs_master_host(a->lead->state, agent))
+        l->capabilities |= CAPABILITY_ON_MASTER_HOST | CAPABILITY_ON_FORMER_MASTER_HOST;
+}
+
+void agents_former_masters_review(struct agents *a) {
+    for (const struct agent *agent = NULL; (agent = state_agent_next(a->lead->state, agent ? agent->number : 0));)
+        if (agent->capabilities & CAPABILITY_ON_FORMER_MASTER_HOST) agents_volumes_changed(a, agent->number);
 }

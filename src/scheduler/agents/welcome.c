@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "scheduler/agents/hello.h"
+#include "scheduler/agents/master_host.h"
 #include "scheduler/agents/points_report.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/state/config.h"
@@ -203,7 +204,7 @@ static void link_welcome(struct agents *a, struct agent_link *l, const Conclave_
     }
     if (hello->containment && strlen(hello->containment) < sizeof l->containment)
         (void)strcpy(l->containment, hello->containment);
-    l->capabilities = hello->capabilities;
+    link_capabilities_take(l, hello->capabilities);
     l->reports_dropped = false;
     l->volumes.reported = false;
     l->volumes.orders = 0;
@@ -333,6 +334,7 @@ void agents_hello_answer(struct agents *a, struct agent_link *l, const Conclave_
     }
     const struct agent *agent = state_agent_by_uuid(a->lead->state, h->uuid.data);
     if (agent) l->agent = agent->number;
+    if (!registered) link_master_host_recall(a, l, agent);
     l->process = h->process; /* 0: it sent none */
     l->ephemeral = h->ephemeral;
     l->has_zone = h->region && h->zone && *h->zone;

@@ -1,19 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/sites/delivery.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/whole_file.h"
 #include "net/address.h"
+#include "scheduler/agents/proxy_receipts.h"
 #include "scheduler/sites/probes.h"
 #include "scheduler/sites/sealed_values.h"
 #include "scheduler/state/networks.h"
+#include "services/spec/authority.h"
 #include "wire/json_write.h"
 
 #define CERTIFICATES_PER_TICK 250
 #define BYTES_PER_TICK        (2 << 20)
+#define HOST_NAMES_BYTES      100
 
 /* The limit protects the masters, which the internet reaches through this router. */
 #define CHALLENGE_ROUTE                                                                                                \
@@ -160,6 +164,67 @@ void site_delivery_tick(struct site_delivery *d, const struct site_context *c) {
         copy_serve(d, c, slot->task, &budget);
         copy_serve(d, c, slot->old_task, &budget);
     }
+}
+
+/* ---- receipts ---- */
+
+static void holder_add(const struct state *state, const struct task *copy, struct bits *holders) {
+    const struct version *version = copy ? copy_version(state, copy) : NULL;
+    if (version && spec_proxy_delivery(version->parsed) == PROXY_GETS_CERTIFICATES)
+        (void)bits_add(holders, copy->agent);
+}
+
+/* A proxy outlives its agent, even after the masters have given up the copy. */
+static bool may_have_kept_proxy(const struct state *state, const struct service *proxy, const struct agent *agent) {
+    const char *hosts = spec_proxy_hosts(state_version(state, proxy->version)->parsed);
+    return !agent_given_up(agent) && (agent->capabilities & CAPABILITY_SERVES_PROXY) &&
+           (!hosts || proxy_hosts_include(hosts, agent->id, agent->capabilities & CAPABILITY_ON_MASTER_HOST));
+}
+
+static void outdated_find(const struct site_context *c, const struct service *proxy, uint64_t digest,
+                          struct bits *ret) {
+    const struct state *state = c->lead->state;
+    struct bits holders = {0}, serving = {0};
+    for (const struct slot *slot = NULL; (slot = service_slot_after(proxy, slot));) {
+        holder_add(state, state_task(state, slot->task), &holders);
+        holder_add(state, state_task(state, slot->old_task), &holders);
+        holder_add(state, slot_endpoint(state, slot), &serving);
+    }
+    for (const struct agent *agent = NULL; (agent = state_agent_next(state, agent ? agent->number : 0));) {
+        const enum proxy_receipt receipt = agents_proxy_receipt(c->parts->agents, agent->number, digest);
+        const bool holds = bits_has(&holders, agent->number);
+        if ((receipt == RECEIPT_AWAITED && holds) ||
+            (receipt == RECEIPT_NO_FILE_WANTED && bits_has(&serving, agent->number)) ||
+            (receipt == RECEIPT_NO_LINK && (holds || may_have_kept_proxy(state, proxy, agent))))
+            (void)bits_add(ret, agent->number);
+    }
+    bits_clear(&holders);
+    bits_clear(&serving);
+}
+
+bool site_delivery_outdated_hosts(const struct site_delivery *d, const struct site_context *c, bool shows_names,
+                                  char ret[OUTDATED_HOSTS_BYTES]) {
+    const struct service *proxy = context_proxy(c);
+    const bool is_ready = d->wanted && d->wanted == d->assembled;
+    struct bits outdated = {0};
+    char names[HOST_NAMES_BYTES] = "";
+    size_t len = 0, unnamed = 0;
+    if (!proxy || c->delivery != PROXY_GETS_CERTIFICATES) return false;
+    outdated_find(c, proxy, is_ready ? d->parts[PROXY_FILE_CERTIFICATES].digest : 0, &outdated);
+    for (uint64_t number = 0; (number = bits_next(&outdated, number));) {
+        const char *name = state_agent(c->lead->state, (uint32_t)number)->hostname;
+        if (shows_names && len + strlen(", ") + strlen(name) < sizeof names)
+            len += (size_t)snprintf(names + len, sizeof names - len, "%s%s", len ? ", " : "", name);
+        else
+            unnamed++;
+    }
+    bits_clear(&outdated);
+    if (unnamed)
+        (void)snprintf(ret, OUTDATED_HOSTS_BYTES, OUTDATED_HOSTS_TEXT "%s%s%u host%s", names, len ? " and " : "",
+                       (unsigned)unnamed, unnamed == 1 ? "" : "s");
+    else
+        (void)snprintf(ret, OUTDATED_HOSTS_BYTES, OUTDATED_HOSTS_TEXT "%s", names);
+    return len || unnamed;
 }
 
 void site_delivery_clear(struct site_delivery *d) {

@@ -6,6 +6,7 @@
 
 #include "scheduler/agents/proxy_frames.h"
 #include "scheduler/sites/context.h"
+#include "wire/overlay/proxy_receipt.h"
 
 struct site_delivery { /* private; begins as all zeros */
     struct proxy_part parts[PROXY_FILE_PARTS];
@@ -20,6 +21,8 @@ void site_delivery_set_routes(struct site_delivery *d, const uint8_t *routes, si
 /* Call it after site_table_choose. */
 void site_delivery_follow(struct site_delivery *d, const struct site_context *c);
 void site_delivery_tick(struct site_delivery *d, const struct site_context *c);
+bool site_delivery_outdated_hosts(const struct site_delivery *d, const struct site_context *c, bool shows_names,
+                                  char ret[OUTDATED_HOSTS_BYTES]);
 void site_delivery_clear(struct site_delivery *d);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "scheduler/agents/master_host.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/reader/answer.h"
 #include "scheduler/reader/proxy/profile.h"
@@ -35,6 +36,7 @@ struct sites {
     uint64_t fingerprint, planned_index, replan_ms;
     uint64_t surveyed_index, survey_ms;
     uint64_t certificate_revision, choice_ms;
+    uint64_t proxy_version;
 };
 
 /* ---- the table ---- */
@@ -130,6 +132,8 @@ static void proxy_follow(struct sites *s) {
         s->is_planned = false;
     }
     if (c->proxy != (proxy ? proxy->number : 0) || delivery != c->delivery) s->fingerprint = 0;
+    if (s->proxy_version != (proxy ? proxy->version : 0)) agents_former_masters_review(c->parts->agents);
+    s->proxy_version = proxy ? proxy->version : 0;
     c->proxy = proxy ? proxy->number : 0;
     c->delivery = delivery;
     proxy_hosts_refresh(c);
@@ -181,6 +185,10 @@ struct site_circumstances sites_circumstances(const struct sites *s) {
                                        .proxy_serves = proxy && !proxy->stopped && proxy->counts.ready > 0,
                                        .authority_error = *s->orders.authority_error ? s->orders.authority_error : NULL,
                                        .now_wall_ms = clock_wall_ms()};
+}
+
+bool sites_outdated_hosts(const struct sites *s, bool shows_names, char ret[OUTDATED_HOSTS_BYTES]) {
+    return site_delivery_outdated_hosts(&s->delivery, &s->context, shows_names, ret);
 }
 
 void sites_alarms(const struct sites *s, struct alarms *ret) {

@@ -12,6 +12,7 @@
 #include "base/alarms.h"
 #include "scheduler/sites/context.h"
 #include "scheduler/sites/verdict.h"
+#include "wire/overlay/proxy_receipt.h"
 
 struct sites *sites_new(struct master_parts *parts); /* never NULL; `parts` must have its agents and its reader */
 void sites_free(struct sites *s);
@@ -23,6 +24,8 @@ void sites_refresh(struct sites *s);
 /* Returns NULL unless this master leads and has read the routes. It is borrowed for this turn of the loop. */
 const struct site_context *sites_context(const struct sites *s);
 struct site_circumstances sites_circumstances(const struct sites *s);
+/* Returns false if every host of the proxy has confirmed the current certificates. Otherwise, it describes the rest. */
+bool sites_outdated_hosts(const struct sites *s, bool shows_names, char ret[OUTDATED_HOSTS_BYTES]);
 void sites_alarms(const struct sites *s, struct alarms *ret);
 
 #endif

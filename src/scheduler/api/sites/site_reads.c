@@ -166,6 +166,12 @@ static bool is_asked_for(const struct listing *l, const struct site_entry *site,
     return verdict.code != NULL;
 }
 
+static void note_append(const struct listing *l, Row *row, const char *text) {
+    char *note = memory(l, (row->note ? strlen(row->note) + strlen("; ") : 0) + strlen(text));
+    (void)stpcpy(row->note ? stpcpy(stpcpy(note, row->note), "; ") : note, text);
+    row->note = note;
+}
+
 void serve_list_sites(struct call *call) {
     const struct api_args *a = call->args;
     Conclave__Sites__Sites out = CONCLAVE__SITES__SITES__INIT;
@@ -188,7 +194,13 @@ void serve_list_sites(struct call *call) {
     }
     out.has_left_out = out.left_out > 0;
     out.proxy = proxy_row(&l);
-    if (*name && !out.n_sites)
+    char outdated[OUTDATED_HOSTS_BYTES];
+    const bool is_outdated =
+        *name && sites_outdated_hosts(call->parts->sites, caller_may(call->caller, RIGHT_VIEW), outdated);
+    if (is_outdated && out.n_sites) note_append(&l, out.sites[0], outdated);
+    if (is_outdated && !out.n_sites)
+        call_reply_format(call, 404, "Site %.50s not found, but %s", name, outdated);
+    else if (*name && !out.n_sites)
         call_reply_format(call, 404, "Site %s not found: see conclave site ls", name);
     else
         reply_message(call->x, &out.base);
