@@ -272,7 +272,7 @@ static void restarts_report(struct reporter *r, struct instance *task) {
     const struct workload_update update = {.state = TASK_RUNNING,
                                            .reason = REASON_NONE,
                                            .health = h && h->now == HEALTH_GOOD ? HEALTH_GOOD : HEALTH_UNKNOWN,
-                                           .text = "The agent restarted the task while no leader was reachable"};
+                                           .text = "The agent restarted the task without the masters"};
     uint8_t uuid[16];
     if (!local_restart_is_reportable(task) || updates_head(&task->updates) || task->updates.latest != TASK_RUNNING)
         return;
