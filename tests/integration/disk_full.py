@@ -169,6 +169,8 @@ def log_runs_full(cluster: Cluster) -> None:
     done, last, end = 0, time.monotonic(), time.monotonic() + 40
     while time.monotonic() - last < 2:      # refused that long: it is no change of leader
         status = write(cluster, done)
+        if status == 307 and time.monotonic() < end:    # The first leader to see its disk full has handed over.
+            continue
         check(status in (200, 503), f"a write was answered {status}")
         check(time.monotonic() < end, "the log never ran full: nothing was tried")
         if status == 200:
