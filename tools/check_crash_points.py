@@ -16,6 +16,7 @@ NOT_DURABLE = {
     "host/spawn.c": "write fallocate",                      # control groups, and a file in memory
     "host/tasks_scope.c": "write",                          # control groups
     "lifecycle/host_watch.c": "posix_spawn",                # tries whether a process can be made, and runs no program
+    "lifecycle/restart_files.c": "fallocate",               # spare space, which nothing reads
     "host/companion.c": "posix_spawn",                      # a companion keeps nothing, and the next agent starts one
     "network/firewall/injector.c": "write",                 # a packet
     "network/role_marks.c": "pwrite",                       # a file in memory

@@ -24,7 +24,7 @@
 #include "cli/service/commands.h"
 #include "cli/slurm_commands/commands.h"
 #include "cli/term/usage.h"
-#include "host_step/runner.h"
+#include "wire/host_step/runner.h"
 #include "scheduler/backups/state_worker.h"
 #include "scheduler/sites/worker.h"
 #include "scheduler/master_run.h"

@@ -18,5 +18,6 @@ conclave_library(conclave_wire
           resources/mesos_terms.c resources/mounts.c resources/operation.c volume_stream.c
   LIBS conclave_base conclave_container_request conclave_resources conclave_proto m)
 
+add_subdirectory(host_step)
 add_subdirectory(overlay)
 add_subdirectory(secrets)

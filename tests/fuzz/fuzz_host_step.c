@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "host_step/result.h"
+#include "wire/host_step/result.h"
 #include "wire/utf8.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The directory agent/steps passes the leader's orders for rolls and upgrades to this host's inbox
- * (host_step/inbox.h). */
+ * (wire/host_step/inbox.h). */
 #ifndef CONCLAVE_AGENT_STEPS_STEPS_H
 #define CONCLAVE_AGENT_STEPS_STEPS_H
 
 #include "agent/link/master_link.h"
-#include "host_step/inbox.h"
+#include "wire/host_step/inbox.h"
 
 struct agent_steps {
     struct master_link *masters;

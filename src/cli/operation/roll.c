@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave maintenance roll starts or schedules a roll. */
 #include "cli/operation/operation_client.h"
-#include "host_step/inbox.h"
+#include "wire/host_step/inbox.h"
 
 #define NOT_GIVEN UINT64_MAX
 #define DAY_MS    86400000

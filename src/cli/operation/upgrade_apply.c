@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "cli/operation/operation_client.h"
-#include "host_step/package_file.h"
+#include "wire/host_step/package_file.h"
 #include "wire/pushed_image.h"
 
 #define CHUNK_BYTES  (512u << 10)

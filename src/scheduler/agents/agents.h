@@ -51,6 +51,8 @@ void agents_members_changed(struct agents *a);
 void agents_names_changed(struct agents *a);
 /* The agent may need other orders for its volumes. */
 void agents_volumes_changed(struct agents *a, uint32_t agent);
+/* Call it when the proxy has changed or gone (master_host.h). */
+void agents_former_masters_review(struct agents *a);
 /* A command was applied while this master is current. The views of networks follow it. */
 void agents_applied(struct agents *a, const struct effects *effects);
 /* The agent has got a block of addresses, or its blocks have changed. */

@@ -82,7 +82,6 @@ void link_master_host_update(const struct agents *a, struct agent_link *l, const
         l->capabilities |= CAPABILITY_ON_MASTER_HOST | CAPABILITY_ON_FORMER_MASTER_HOST;
 }
 
-void agents_former_masters_review(struct agents *a) {
-    for (const struct agent *agent = NULL; (agent = state_agent_next(a->lead->state, agent ? agent->number : 0));)
-        if (agent->capabilities & CAPABILITY_ON_FORMER_MASTER_HOST) agents_volumes_changed(a, agent->number);
+bool agent_is_on_former_master_host(const struct agent *agent) {
+    return agent->capabilities & CAPABILITY_ON_FORMER_MASTER_HOST;
 }

@@ -6,6 +6,7 @@
 #ifndef CONCLAVE_SCHEDULER_AGENTS_MASTER_HOST_H
 #define CONCLAVE_SCHEDULER_AGENTS_MASTER_HOST_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct agent;
@@ -18,7 +19,6 @@ void link_master_host_recall(const struct agents *a, struct agent_link *l, const
 void link_capabilities_take(struct agent_link *l, uint64_t capabilities);
 /* Sets or clears CAPABILITY_ON_MASTER_HOST in the link's capabilities, whatever the agent has sent. */
 void link_master_host_update(const struct agents *a, struct agent_link *l, const struct agent *agent);
-/* Call it when the proxy has changed or gone. */
-void agents_former_masters_review(struct agents *a);
+bool agent_is_on_former_master_host(const struct agent *agent);
 
 #endif

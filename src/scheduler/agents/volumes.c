@@ -228,3 +228,8 @@ void agents_moves_watch(struct agents *a, uint64_t now_ms) {
             a->lead, NULL, COMMAND(volume_stay, .volume = v->number, .move = v->move, .why = (char *)why), NULL, NULL);
     }
 }
+
+void agents_former_masters_review(struct agents *a) {
+    for (const struct agent *agent = NULL; (agent = state_agent_next(a->lead->state, agent ? agent->number : 0));)
+        if (agent_is_on_former_master_host(agent)) agents_volumes_changed(a, agent->number);
+}

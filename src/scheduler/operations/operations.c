@@ -8,19 +8,12 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "scheduler/operations/roll/roll.h"
+#include "scheduler/operations/private.h"
 
 #define TICK_MS      100
 #define SCHEDULES_MS 1000
 #define SETTLE_MS    10000   /* a new leader must know which hosts respond before it plans a roll */
 #define LONG_WAIT_MS 3600000 /* without a step, before OPERATION_WAITING */
-
-struct operations {
-    struct op_run run;
-    const struct op_driver *driver; /* NULL: there is no run */
-    uint64_t number;
-    enum op_kind kind;
-    uint64_t schedules_ms;
-};
 
 static void run_stop(struct operations *o) {
     if (o->driver && o->driver->stop) o->driver->stop(&o->run);
@@ -76,10 +69,6 @@ void operations_tick(struct operations *o, uint64_t now_ms) {
 
 void operations_term_ended(struct operations *o) {
     run_stop(o);
-}
-
-struct op_run *operations_run(struct operations *o, enum op_kind kind) {
-    return o->driver && o->kind == kind ? &o->run : NULL;
 }
 
 const char *operations_waiting_for(const struct operations *o, const struct cluster_op *op) {

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "wire/protobuf.h"
 #include "wire/utf8.h"
+#include "scheduler/operations/private.h"
 
 #define RETRY_MS 1000 /* after a step that was not applied */
 
@@ -109,4 +110,8 @@ void op_report_step(const struct op_view *view, OpReport *report, const char *na
     step->state = view->op ? (char *)state : NULL;
     step->detail = (char *)detail;
     FIELD_APPEND(view->arena, report, steps, step);
+}
+
+struct op_run *operations_run(struct operations *o, enum op_kind kind) {
+    return o->driver && o->kind == kind ? &o->run : NULL;
 }

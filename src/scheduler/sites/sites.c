@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "scheduler/agents/master_host.h"
+#include "scheduler/agents/agents.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/reader/answer.h"
 #include "scheduler/reader/proxy/profile.h"

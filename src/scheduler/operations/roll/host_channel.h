@@ -5,7 +5,7 @@
 #define CONCLAVE_SCHEDULER_OPERATIONS_ROLL_HOST_CHANNEL_H
 
 #include "conclave/roll.pb-c.h"
-#include "host_step/inbox.h"
+#include "wire/host_step/inbox.h"
 #include "scheduler/node/parts.h"
 
 typedef Conclave__Roll__Host RollHost;

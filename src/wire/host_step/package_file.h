@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Stores the package of an upgrade in an inbox, chunk by chunk. An inbox has at most one package, which is named after
  * its digest. step.sh verifies the digest before it uses the file. */
-#ifndef CONCLAVE_HOST_STEP_PACKAGE_FILE_H
-#define CONCLAVE_HOST_STEP_PACKAGE_FILE_H
+#ifndef CONCLAVE_WIRE_HOST_STEP_PACKAGE_FILE_H
+#define CONCLAVE_WIRE_HOST_STEP_PACKAGE_FILE_H
 
 #include "base/err.h"
 #include "conclave/host_step.pb-c.h"

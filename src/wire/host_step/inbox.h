@@ -2,14 +2,14 @@
  * The directory host_step performs the steps of rolls and upgrades on a host. An agent or a master puts the leader's
  * order into its inbox, a root process performs it (runner.h), and the inbox reports the result. Everything that
  * matters is in files, so the master, the agent and the host can restart at any time. */
-#ifndef CONCLAVE_HOST_STEP_INBOX_H
-#define CONCLAVE_HOST_STEP_INBOX_H
+#ifndef CONCLAVE_WIRE_HOST_STEP_INBOX_H
+#define CONCLAVE_WIRE_HOST_STEP_INBOX_H
 
 #include <limits.h>
 #include <sys/types.h>
 
-#include "host_step/package_file.h"
-#include "host_step/result.h"
+#include "wire/host_step/package_file.h"
+#include "wire/host_step/result.h"
 
 #define HOST_STEP_ID_BYTES    64
 #define HOST_STEP_COMMAND_MAX 16384

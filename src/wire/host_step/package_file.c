@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "host_step/package_file.h"
+#include "wire/host_step/package_file.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Parses the file in which step.sh reports its latest step. The file has six lines: the step's ID, its state, the boot
  * ID, 1 if the host needs a reboot, the installed version, and a message. */
-#ifndef CONCLAVE_HOST_STEP_RESULT_H
-#define CONCLAVE_HOST_STEP_RESULT_H
+#ifndef CONCLAVE_WIRE_HOST_STEP_RESULT_H
+#define CONCLAVE_WIRE_HOST_STEP_RESULT_H
 
 #include <stdbool.h>
 

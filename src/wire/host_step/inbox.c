@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "host_step/inbox.h"
+#include "wire/host_step/inbox.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,7 +15,7 @@
 #include "base/log.h"
 #include "base/text_file.h"
 #include "base/whole_file.h"
-#include "host_step/runner.h"
+#include "wire/host_step/runner.h"
 
 #define START_MS        30000 /* for the runner to record that it has started */
 #define PACKAGE_KEEP_MS 3600000

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "host_step/result.h"
+#include "wire/host_step/result.h"
 
 #include <string.h>
 

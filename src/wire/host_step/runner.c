@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "host_step/runner.h"
+#include "wire/host_step/runner.h"
 
 #include <errno.h>
 #include <stdio.h>
