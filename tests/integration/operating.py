@@ -287,7 +287,7 @@ class Day:
         del self._tasks["web-5"]
         self._follow("Add a master", HOST=FOUR)
         self._follow("Remove a master", 0, 1, ID=self._operator.masters.pop(TWO))
-        self._follow("Drain or remove a host", 2, 3, HOST=TWO)
+        self._follow("Drain or remove a host", 3, 4, HOST=TWO)
         self._well(agents=3)
 
     def replace_a_lost_disk(self) -> None:
@@ -340,7 +340,7 @@ class Day:
         del self._tasks["web-6"], self._tasks["web-8"]
         self._follow("Recover from a loss of quorum", HOST=ONE)
         self._unreachable(2)
-        self._follow("Drain or remove a host", 3, HOST=THREE)
+        self._follow("Drain or remove a host", 4, HOST=THREE)
         self._follow("Drain or remove a host", 2, 3, HOST=FOUR)
         self._boot(self._hosts[TWO], self._hosts[THREE])
         for address in TWO, THREE:

@@ -276,6 +276,7 @@ def test_the_responses_of_a_populated_cluster_match_their_schemas(cluster, tmp_p
     api("getRecoveryPlan", expect=409)  # The cluster has no backup target.
     api("startDrill", {"kind": "leader"}, dry_run=1)
     api("getDrill", number=1, expect=404)
+    api("getOperation", number=1, expect=404)
     api("getIncident", incident=999999, expect=404)
     # Every GET operation must succeed once. An operation with required parameters needs an explicit call above.
     for operation_id, (method, _, _) in OPERATIONS.items():

@@ -23,6 +23,7 @@ from cluster import TOP
 from systemd_host import SystemdHost
 
 PLACE = re.compile(r"# (?:(?P<path>/\S+) )?on (?P<place>your machine|(?:each )?HOST|\d[\d.]+\d)(?P<each>, for each HOST)?")
+ASKS = re.compile(r"conclave host remove HOST( --restore)?")      # The operator agrees, but has no terminal.
 GUIDES = ("INSTALL", "OPERATING", "ACCESS", "MONITORING", "UPGRADING", "DRILLS", "RECOVERY", "CLOUD", "ALARMS",
           "TROUBLESHOOTING", "FROM-MESOS", "FRAMEWORKS")
 REFERENCES = ("ACCESS-RULES", "COMPATIBILITY", "DIAGNOSTICS", "FAILURES", "HOST-CHANGES", "HOSTS", "LIBMESOS",
@@ -249,7 +250,8 @@ class Operator:
         printed = ""
         account = "export USER=ada; " if host is self.machine else ""      # one that the hosts do not have
         for line in block.lines:
-            printed = Typed(host, account + self._say(line), self.screen).end()
+            answer = " --yes" if ASKS.fullmatch(line) else ""
+            printed = Typed(host, account + self._say(line) + answer, self.screen).end()
             self._read(place, printed)
         return printed
 
