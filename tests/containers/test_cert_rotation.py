@@ -144,7 +144,7 @@ def test_old_clients_work_until_the_confirmation_and_a_cancellation_undoes_it(si
 def test_a_cancellation_leaves_a_working_cluster(site, step):
     with site.spawn("cert", "rotate", "--no-other-clients") as client:
         try:
-            running = lambda: (report := latest(site))["status"] == "running" and report  # noqa: E731
+            running = lambda: (report := latest(site)).get("status") == "running" and report  # noqa: E731
             number = until(step, lambda: (one := running()) and step in one["message"] and one, pause=0.01)["number"]
             until("the cancellation", lambda: site.api("POST", f"operations/{number}/cancel").status == 200)
             client.communicate(timeout=PATIENCE)

@@ -12,7 +12,8 @@ from testbed import Testbed, until
 
 
 def latest(site: Testbed) -> dict[str, Any]:
-    report: dict[str, Any] = site.get("operations")["operations"][0]
+    """Returns an empty report until the first operation has started."""
+    report: dict[str, Any] = site.get("operations").get("operations", [{}])[0]
     return report
 
 
@@ -48,7 +49,7 @@ def kill_leader_at_each_step(site: Testbed, route: str) -> list[str]:
                 location = request(endpoint, "GET", "/redirect")[1].get("Location", "")
                 if location.rpartition("//")[2].partition(":")[0] == endpoint.partition(":")[0]:
                     status, _, body = request(endpoint, "GET", "/conclave/v1/operations")
-                    report = json.loads(body)["operations"][0] if status == 200 else None
+                    report = json.loads(body).get("operations", [None])[0] if status == 200 else None
                     if report and (report["status"] != "running" or report["message"] not in seen):
                         return master, report
         return None
