@@ -11,8 +11,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
     struct step_result result;
-    char *text = strndup(len ? (const char *)data : "", len);
+    char *text = calloc(1, len + 1);
     CHECK(text);
+    if (len) memcpy(text, data, len);
     if (step_result_parse(text, &result)) {
         CHECK(result.state >= HOST_STATE(RUNNING) && result.state <= HOST_STATE(FAILED));
         CHECK(utf8_text_valid((const uint8_t *)result.message, strlen(result.message)));
