@@ -279,8 +279,8 @@ static bool is_settled(const struct keyring *ring) {
 }
 
 int keyring_add(struct keyring *ring, const struct key *key, struct err *err) {
-    if (keys_merge(ring, &(ProtobufCBinaryData){sizeof key->bytes, (uint8_t *)(uintptr_t)key->bytes}, 1) != 0)
-        return err_set(err, ERR_IO, "%s", ring->failure.text);
+    const ProtobufCBinaryData bytes = {.len = sizeof key->bytes, .data = (uint8_t *)(uintptr_t)key->bytes};
+    if (keys_merge(ring, &bytes, 1) != 0) return err_set(err, ERR_IO, "%s", ring->failure.text);
     if (!keys_find(&ring->keys, key->id))
         return err_set(err, ERR_LIMIT, "%.150s already has %d keys", ring->path, KEYS_MAX);
     holders_ask(ring, true, clock_mono_ms());

@@ -4,6 +4,10 @@
 #ifndef CONCLAVE_WIRE_HOST_STEP_PACKAGE_FILE_H
 #define CONCLAVE_WIRE_HOST_STEP_PACKAGE_FILE_H
 
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
 #include "base/err.h"
 #include "conclave/host_step.pb-c.h"
 
