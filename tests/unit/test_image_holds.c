@@ -103,6 +103,24 @@ static void the_hold_outlasts_a_full_disk_but_not_a_day(void **unused) {
     assert_true(image_holds_expire(&f.holds, true, 34 * HOUR));
 }
 
+static void a_restarted_agent_holds_only_what_was_held(void **unused) {
+    (void)unused;
+    crash("released", HOUR);
+    assert_true(image_holds_release(&f.holds));
+    crash("crashed", 2 * HOUR);
+    (void)close(task_start("unused", true));
+    image_holds_done(&f.holds);
+    assert_false(is_locked("crashed"));
+    scan(MINUTE, false);
+    assert_true(is_locked("crashed"));
+    assert_false(is_locked("released"));
+    assert_false(is_locked("unused"));
+    assert_true(image_holds_expire(&f.holds, false, HOUR));
+    scan(HOUR, false);
+    scan(HOUR + MINUTE, false);
+    assert_false(is_locked("crashed"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -110,6 +128,7 @@ int main(void) {
         TEST(only_the_image_of_a_crashed_copy_is_held_until_it_runs_again),
         TEST(a_copy_that_no_scan_has_seen_keeps_its_image),
         TEST(the_hold_outlasts_a_full_disk_but_not_a_day),
+        TEST(a_restarted_agent_holds_only_what_was_held),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,6 +15,7 @@
 #define REPLACEMENT_MS 60000
 #define RESTART_MS     600000   /* after a crash, or after the machine has room again */
 #define RESTART_MAX_MS 86400000 /* because the agent does not learn that a service was removed */
+#define HOLD_MARK      S_ISVTX  /* on the directory of a crashed copy's entry */
 
 struct entry {
     struct flock range;
@@ -44,41 +45,51 @@ static void entry_release(const struct image_holds *h, struct entry *e) {
 }
 
 /* A task touches its entries when it starts. That finds those of a copy which has crashed before a scan saw it. */
-static bool was_just_taken(int dir_fd, const char *name) {
-    struct stat st;
-    return *name != '.' && fstatat(dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(st.st_mode) &&
-           st.st_mtime + SHORT_LIFE_S > time(NULL);
+static bool was_just_taken(const struct stat *st) {
+    return st->st_mtime + SHORT_LIFE_S > time(NULL);
+}
+
+static bool entry_stat(int dir_fd, const char *name, struct stat *ret) {
+    return *name != '.' && fstatat(dir_fd, name, ret, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(ret->st_mode);
+}
+
+static struct entry *entry_find(const struct image_holds *h, const char *name) {
+    const struct flock range = cache_lock_range(name, F_RDLCK);
+    for (size_t i = 0; i < entry_count(h); i++)
+        if (entries_begin(h)[i].range.l_start == range.l_start) return &entries_begin(h)[i];
+    return NULL;
 }
 
 /* Returns NULL if the list is full. */
 static struct entry *entry_list(struct image_holds *h, const char *name) {
     const struct entry fresh = {.range = cache_lock_range(name, F_RDLCK)};
-    for (size_t i = 0; i < entry_count(h); i++)
-        if (entries_begin(h)[i].range.l_start == fresh.range.l_start) return &entries_begin(h)[i];
+    struct entry *known = entry_find(h, name);
+    if (known) return known;
     return buf_append(&h->list, &fresh, sizeof fresh) ? NULL : &entries_begin(h)[entry_count(h) - 1];
 }
 
 /* F_OFD_GETLK ignores the locks of its own descriptor, so a hold does not count as a use. */
-static void use_note(struct image_holds *h, int dir_fd, const char *name, bool has_crash) {
+static void use_note(struct image_holds *h, int dir_fd, const char *name, bool has_crash, uint64_t now_ms) {
     struct flock user = cache_lock_range(name, F_WRLCK);
+    struct stat st;
+    struct entry *e;
     if (fcntl(h->locks_fd, F_OFD_GETLK, &user) != 0) return;
-    const bool is_used = user.l_type == F_RDLCK;
-    struct entry *e = is_used || (has_crash && was_just_taken(dir_fd, name)) ? entry_list(h, name) : NULL;
-    if (!e) return;
-    e->is_used = is_used;
-    e->was_used = true;
+    const bool is_used = user.l_type == F_RDLCK, is_idle = !is_used && entry_stat(dir_fd, name, &st);
+    if (is_idle && (st.st_mode & HOLD_MARK) && !entry_find(h, name) && (e = entry_list(h, name))) {
+        e->crashed_ms = now_ms;
+        entry_hold(h, e, now_ms + RESTART_MS);
+    }
+    if ((is_used || (is_idle && has_crash && was_just_taken(&st))) && (e = entry_list(h, name))) {
+        e->is_used = is_used;
+        e->was_used = true;
+    }
 }
 
-static void uses_note(struct image_holds *h, int work_fd, bool has_crash) {
-    int fd = openat(work_fd, CACHE_DIRECTORY "/images", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-    if (!dir && fd >= 0) (void)close(fd);
-    if (!dir) return;
-    for (size_t i = 0; i < entry_count(h); i++)
-        entries_begin(h)[i].is_used = false;
-    for (const struct dirent *entry; (entry = readdir(dir));)
-        use_note(h, fd, entry->d_name, has_crash);
-    (void)closedir(dir);
+static void mark_update(const struct image_holds *h, int dir_fd, const char *name) {
+    const struct entry *e = entry_find(h, name);
+    struct stat st;
+    if (entry_stat(dir_fd, name, &st) && (e && e->crashed_ms) != ((st.st_mode & HOLD_MARK) != 0))
+        (void)fchmodat(dir_fd, name, (st.st_mode & ALLPERMS) ^ HOLD_MARK, 0);
 }
 
 /* Returns whether the entry must stay listed. */
@@ -106,10 +117,21 @@ void image_holds_scan(struct image_holds *h, int work_fd, struct image_needs nee
         h->is_open = true;
         buf_init(&h->list, LIST_BYTES);
     }
-    uses_note(h, work_fd, needs.has_crash);
+    int fd = openat(work_fd, CACHE_DIRECTORY "/images", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *dir = fd < 0 ? NULL : fdopendir(fd);
+    if (!dir && fd >= 0) (void)close(fd);
+    if (!dir) return;
+    for (size_t i = 0; i < entry_count(h); i++)
+        entries_begin(h)[i].is_used = false;
+    for (const struct dirent *entry; (entry = readdir(dir));)
+        use_note(h, fd, entry->d_name, needs.has_crash, now_ms);
     for (size_t i = 0; i < entry_count(h); i++)
         if (entry_judge(h, &entries_begin(h)[i], needs, now_ms)) entries_begin(h)[kept++] = entries_begin(h)[i];
     h->list.len = kept * sizeof(struct entry);
+    rewinddir(dir);
+    for (const struct dirent *entry; (entry = readdir(dir));)
+        mark_update(h, fd, entry->d_name);
+    (void)closedir(dir);
     if (!kept) image_holds_done(h);
 }
 

@@ -6,7 +6,8 @@
  *   - A copy has crashed. It restarts after a delay, and on a full machine only when that has room again.
  *
  * Tasks do not record their entries of the cache, so a crashed copy's entries are those that fell out of use at about
- * that time. Locks need no disk space. Only one thread may use the holds at a time. All times are monotonic. */
+ * that time. A bit in the mode of such an entry lets a restarted agent hold it again. Neither that bit nor a lock needs
+ * disk space. Only one thread may use the holds at a time. All times are monotonic. */
 #ifndef CONCLAVE_AGENT_ENGINE_IMAGE_HOLDS_H
 #define CONCLAVE_AGENT_ENGINE_IMAGE_HOLDS_H
 
