@@ -9,6 +9,7 @@
 #include "scheduler/state/networks.h"
 #include "services/proxy/client_rules.h"
 #include "services/proxy/reach.h"
+#include "services/proxy/route_loss.h"
 #include "services/proxy/urls.h"
 #include "wire/json.h"
 
@@ -62,7 +63,8 @@ static struct made service_of(const char *name, char **rest) {
         pair->key = strsep(&line, "=");
         pair->value = line ? line : (char *)"";
     }
-    CHECK(!proxy_reach_find(&spec, &spec, (struct ipv4_range){0}).key); /* What is allowed may stay. */
+    CHECK(!proxy_reach_find(&spec, &spec, (struct ipv4_range){0}).key);       /* What is allowed may stay. */
+    CHECK(!proxy_route_loss_find(&spec, &spec, (char[PROXY_NOTE_BYTES]){0})); /* An unchanged file passes. */
     urls_check(&spec);
     client_rules_check(&spec);
     return make_packed(COMMAND(service_put, .name = (char *)name, .role = (char *)name, .spec = &spec)->message);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What the plan says about a service: the URLs of its labels, and whether an update takes it down. */
+ * What the plan says about a service: the URLs of its labels, and whether an update takes it or its site down. */
 #include "cli/service/notes/plan_notes.h" /* before cmocka, which defines a macro `fail` */
 
 #include "../lib/cmocka_all.h"
@@ -8,6 +8,7 @@
 
 #include "cli/service/downtime.h"
 #include "services/compose/stack.h"
+#include "services/proxy/route_loss.h"
 
 #define ROUTER(name, setting) "  - 'traefik.http.routers." name "." setting "'\n"
 #define RULE(rule)            ROUTER("a", "rule=" rule)
@@ -105,10 +106,48 @@ static void an_update_that_leaves_a_copy_gets_no_note(void **state) {
     assert_downtime("deploy: {update_config: {x-min-healthy-percent: 50}}", 1, NULL);
 }
 
+/* Returns the mistake that an update from one set of labels to the other would be rejected for, or "". */
+static const char *loss_of(const char *before, const char *after) {
+    static char text[PROXY_NOTE_BYTES];
+    static uint8_t packed[4000];
+    const size_t len = conclave__services__spec__pack(service_with("  labels:\n", before)->spec, packed);
+    Conclave__Services__Spec *current = conclave__services__spec__unpack(NULL, len, packed);
+    const bool found = proxy_route_loss_find(current, service_with("  labels:\n", after)->spec, text);
+    conclave__services__spec__free_unpacked(current, NULL);
+    return found ? text : "";
+}
+
+#define LIVE  RULE("Host(`a.b`)")
+#define LOGIN "  - 'traefik.http.middlewares.login.basicAuth.users=ann:x'\n"
+
+static void a_mistake_that_takes_a_router_out_of_service_is_found(void **state) {
+    (void)state;
+    assert_non_null(strstr(loss_of(LIVE, LIVE ROUTER("a", "middleware=x")), "did you mean middlewares?"));
+    assert_non_null(strstr(loss_of(LIVE, "  - 'traefik.http.router.a.rule=Host(`a.b`)'\n"), "did you mean routers?"));
+    assert_non_null(strstr(loss_of(LIVE, RULE("Hots(`a.b`)")), "routers.a.rule"));
+    assert_non_null(strstr(loss_of(LIVE, LIVE LOGIN ROUTER("a", "middlewares=logn")), "did you mean login?"));
+    assert_non_null(
+        strstr(loss_of(LIVE, LIVE LOGIN ROUTER("b", "rule=Path(") ROUTER("b", "middlewares=login")), "b.rule"));
+}
+
+static void changes_that_resemble_such_a_mistake_pass(void **state) {
+    (void)state;
+    assert_string_equal(loss_of(LIVE, ROUTER("b", "rule=Host(`c.d`)")), "");
+    assert_string_equal(loss_of(LIVE, "  - 'other=1'\n"), "");
+    assert_string_equal(loss_of(LIVE, LIVE "  - 'traefik.enabled=false'\n"), "");
+    assert_string_equal(loss_of(LIVE, LIVE "  - 'traefik.port=80'\n"), "");
+    assert_string_equal(loss_of(LIVE, LIVE ROUTER("b", "rule=Path(")), "");
+    assert_string_equal(loss_of(LIVE, LIVE ROUTER("a", "middlewares=of-a-later-stack")), "");
+    assert_string_equal(loss_of(LIVE, LIVE LOGIN ROUTER("a", "middlewares=login,login2")), "");
+    assert_string_equal(loss_of(LIVE ROUTER("a", "middleware=x"), LIVE ROUTER("a", "middleware=y")), "");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_alternative_of_a_rule_is_a_url),
         cmocka_unit_test(what_no_url_can_show_is_left_out),
+        cmocka_unit_test(a_mistake_that_takes_a_router_out_of_service_is_found),
+        cmocka_unit_test(changes_that_resemble_such_a_mistake_pass),
         cmocka_unit_test(a_site_with_tls_is_named_once_with_https),
         cmocka_unit_test(an_update_that_leaves_no_copy_names_its_key),
         cmocka_unit_test(an_update_that_leaves_a_copy_gets_no_note),

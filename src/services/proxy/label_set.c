@@ -172,7 +172,9 @@ static void other_label_read(struct proxy_set *set, const Pair *pair) {
     } else if (names_a_kind(second_at)) {
         word_refuse(set, COSTS_ALL, pair->key, second, "http, tcp or udp must come first");
     } else if (!second.known && second.guess.word) {
-        word_refuse(set, proxy_bool(pair->value) == 0 ? COSTS_ROUTES : COSTS_TROUBLE, pair->key, second, "");
+        const bool is_false = proxy_bool(pair->value) == 0;
+        set->is_meant_off |= is_false;
+        word_refuse(set, is_false ? COSTS_ROUTES : COSTS_TROUBLE, pair->key, second, "");
     } else if (proxy_word_among(second.at, second.len, "conclave")) {
         proxy_set_note(set, COSTS_TROUBLE, pair->key, "is unknown; did you mean " PROXY_OTHER_ROLES "?");
     } else if (proxy_word_among(second.at, second.len, "docker swarm")) {

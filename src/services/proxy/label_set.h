@@ -45,6 +45,7 @@ struct proxy_set { /* borrows from the specification */
     struct proxy_setting *settings;
     size_t object_count, setting_count;
     bool other_roles;         /* It has the label PROXY_OTHER_ROLES. */
+    bool is_meant_off;        /* A misspelling of traefik.enable is false. */
     struct proxy_note *notes; /* the costliest first */
     unsigned note_count, guesses;
 };

@@ -3,10 +3,13 @@
 
 #include <stdio.h>
 
+#include "scheduler/reader/proxy/profile.h"
 #include "scheduler/reader/proxy/routing.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/services/rollback.h"
 #include "services/proxy/reach.h"
+#include "services/proxy/route_loss.h"
+#include "wire/utf8.h"
 
 /* A service that is being removed has no labels that could stay. */
 static struct proxy_reach new_reach(const struct state *state, const char *name, const Conclave__Services__Spec *spec) {
@@ -28,6 +31,23 @@ int label_rights_check(const struct caller *caller, const struct state *state, c
     return err_set(err, ERR_FORBIDDEN,
                    "The label %.90s %s: remove the label, or ask an administrator to make this change", reach.key,
                    reach.how);
+}
+
+int label_mistakes_check(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count,
+                         struct err *err) {
+    char mistake[PROXY_NOTE_BYTES];
+    for (size_t i = 0; i < count; i++) {
+        const struct service *known = state_service_by_name(state, puts[i]->name);
+        if (!known || known->removed || known->stopped || !known->counts.ready) continue;
+        const Conclave__Services__Spec *current = state_version(state, known->version)->parsed;
+        if (!spec_is_proxied(current) || !proxy_route_loss_find(current, puts[i]->spec, mistake)) continue;
+        if (!state_cluster_proxy(state)) return 0;
+        (void)err_set(err, ERR_INVALID, "This update would take a site of %.30s offline, because %.170s", known->name,
+                      mistake);
+        (void)utf8_repair(err->text);
+        return err->code;
+    }
+    return 0;
 }
 
 void label_notes_add(const struct state *state, const Conclave__Log__ServicePut *put, struct volume_notes *ret) {

@@ -10,6 +10,9 @@
  * (services/proxy/reach.h). Such labels may stay as they are. Other commands pass. */
 int label_rights_check(const struct caller *caller, const struct state *state, const Conclave__Log__Command *command,
                        struct err *err);
+/* ERR_INVALID if a mistake in the labels would take a running site of the cluster's proxy offline. */
+int label_mistakes_check(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count,
+                         struct err *err);
 void label_notes_add(const struct state *state, const Conclave__Log__ServicePut *put, struct volume_notes *ret);
 
 #endif
