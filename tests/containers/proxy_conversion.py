@@ -58,6 +58,7 @@ def convert(bed: Sites, arguments: argparse.Namespace) -> None:
             for updates in 1, 2:
                 interrupt(bed, command, copy["version"] + updates)
                 assert "only partly converted" in bed.text("proxy", "status", status=None)
+            bed.until("the warning", lambda: "PROXY_PARTLY_CONVERTED" in str(bed.get("status")), pause=1)
         print(bed.text(*command))
     assert bed.view(PROXY)["services"][0]["version"] == copy["version"] + 3
     print(f"the single proxy was on {bed.machine(copy['host']).host}; longest gaps in seconds: {outages.longest_s}")

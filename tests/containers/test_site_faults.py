@@ -114,6 +114,23 @@ def test_a_twin_leads_to_no_service_and_only_the_clusters_proxy_gets_it(bed):
             assert ask(connection, "CONCLAVE", f"/{twin}") == (307, "Temporary Redirect")
 
 
+def test_an_update_with_a_misspelled_label_leaves_the_site_alone(bed):
+    version = bed.view("shop-web")["services"][0]["version"]
+    done = bed.up("shop", site_stack(WORKING | {"root.middleware": "login"}, value="2"), status=1)
+    assert "would take a site of shop-web offline" in done.stderr and "did you mean middlewares?" in done.stderr
+    assert bed.view("shop-web")["services"][0]["version"] == version
+    assert visit(bed.host, "shop.test")[0] == 200
+
+
+def test_a_polling_proxy_that_has_no_routes_raises_an_alarm(bed):
+    bed.cli("user", "revoke", "proxy", "view")
+    bed.cli("restart", PROXY)
+    bed.until("the alarm", lambda: any("has not loaded any routes" in text for text in rejections(bed)), pause=0.3)
+    assert visit(bed.host, "shop.test")[0] == 404
+    bed.cli("user", "grant", "proxy", "view")
+    bed.until("its end", lambda: not any("has not loaded" in text for text in rejections(bed)), pause=0.3)
+
+
 def test_the_proxy_on_every_host_has_them_too_until_the_labels_are_corrected(bed):
     bed.cli("down", "-d", "-p", "broken")
     bed.until("the end of the alarms", lambda: not rejections(bed))
@@ -122,6 +139,17 @@ def test_the_proxy_on_every_host_has_them_too_until_the_labels_are_corrected(bed
     await_rejections(bed)
     bed.up("broken", site_stack({key: REJECTED[key] for key in REJECTED if key.endswith(("rule", "passthrough"))}))
     bed.until("the end of the alarms", lambda: not rejections(bed))
+
+
+def test_a_site_that_returns_500_is_a_problem_but_no_outage(bed):
+    labels = {"a.rule": "Host(`scheme.test`)", "traefik.http.services.a.loadbalancer.server.scheme": "https"}
+    stack = site_stack(labels)
+    stack["services"]["web"]["command"] = "nc -ll -p 8000 -e echo 'This server does not speak TLS.'"
+    bed.pebble.names_point(dict.fromkeys((*NAMES, "scheme.test"), bed.host))
+    bed.up("scheme", stack)
+    problem = bed.problem("scheme.test", "SITE_NOT_RESPONDING")
+    assert "returns 500" in problem["text"] and not problem.get("outage"), problem
+    bed.cli("down", "-d", "-p", "scheme")
 
 
 def test_a_removed_certificate_is_served_until_its_names_have_new_ones(bed):

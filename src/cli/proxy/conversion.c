@@ -158,11 +158,11 @@ void conversion_begin(struct migration *m, bool has_hosts) {
 }
 
 bool conversion_is_complete(const Spec *spec) {
-    return spec_proxy_delivery(spec) == PROXY_GETS_CERTIFICATES && spec->global && !spec->n_public_ports;
+    return spec_proxy_delivery(spec) == PROXY_GETS_CERTIFICATES && !spec_proxy_is_partly_converted(spec);
 }
 
 void conversion_warn_if_unfinished(const Spec *spec) {
-    if (spec_proxy_delivery(spec) != PROXY_GETS_CERTIFICATES || conversion_is_complete(spec)) return;
+    if (!spec_proxy_is_partly_converted(spec)) return;
     service_warn("the proxy is only partly converted, so its hosts do not serve their own ports yet; to finish, run "
                  "conclave proxy up --every-host");
 }

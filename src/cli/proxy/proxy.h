@@ -14,7 +14,6 @@
 #define ENDPOINT_VARIABLE          "TRAEFIK_PROVIDERS_HTTP_ENDPOINT"
 #define ACME_CA_VARIABLE           "LEGO_CA_CERTIFICATES"
 #define ACME_CA_TARGET             "/acme-ca.pem"
-#define TOKEN_SECRET               "proxy-token"
 
 /* ---- owner.c ---- */
 
@@ -137,7 +136,6 @@ int conversion_ports_add(struct example *e);
 /* Edits a copy of the single proxy's specification for the first update. */
 void conversion_begin(struct migration *m, bool has_hosts);
 bool conversion_is_complete(const Spec *spec);
-/* An interrupted conversion leaves working sites, so nothing else would reveal it. */
 void conversion_warn_if_unfinished(const Spec *spec);
 /* Edits a copy of the specification of a partly converted proxy for the next update. */
 void conversion_continue(struct arena *arena, const Spec *example, Spec *spec);

@@ -83,7 +83,7 @@ static int token_create(struct service_client *c, const Conclave__Admin__Princip
     Conclave__Secrets__Secrets *found = NULL;
     Conclave__Secrets__Changed *changed = NULL;
     char token[CREDENTIAL_SECRET_BYTES];
-    int rc = secrets_get(c, "*", TOKEN_SECRET, &found);
+    int rc = secrets_get(c, "*", PROXY_TOKEN_SECRET, &found);
     if (rc == 0 && found->n_secrets) return 0;
     if (rc && rc != ERR_NOT_FOUND) return rc;
     if (!users->n_principals)
@@ -94,12 +94,12 @@ static int token_create(struct service_client *c, const Conclave__Admin__Princip
         if (!strcmp(users->principals[i]->name, PROXY_USER))
             return err_set(&c->err, ERR_EXISTS,
                            "user " PROXY_USER " already exists, but its token is not stored; to replace the token, run "
-                           "conclave user token " PROXY_USER " | conclave secret set " TOKEN_SECRET);
+                           "conclave user token " PROXY_USER " | conclave secret set " PROXY_TOKEN_SECRET);
     if (user_create(&c->o, PROXY_USER, "framework", "view", token, &c->err)) return c->err.code;
     Conclave__Secrets__Put put = CONCLAVE__SECRETS__PUT__INIT;
     put.text = token;
-    rc = secret_send(c, "*", TOKEN_SECRET, &put, false, &changed);
-    if (rc == 0) service_say(c, "created user " PROXY_USER " and secret " TOKEN_SECRET);
+    rc = secret_send(c, "*", PROXY_TOKEN_SECRET, &put, false, &changed);
+    if (rc == 0) service_say(c, "created user " PROXY_USER " and secret " PROXY_TOKEN_SECRET);
     return rc;
 }
 

@@ -11,7 +11,6 @@
 #include "cli/term/interrupt.h"
 #include "net/tls_cert.h"
 #include "scheduler/state/sites/certificates.h"
-#include "wire/overlay/proxy_receipt.h"
 
 #define FILE_BYTES_MAX (1u << 20)
 #define WAIT_MAX_MS    86400000
@@ -65,10 +64,9 @@ static int delivery_wait(struct change *s, uint64_t limit_ms, const char **ret) 
     struct service_client *c = &s->client;
     for (const uint64_t end_ms = clock_mono_ms() + limit_ms;; interrupt_sleep_ms(POLL_MS)) {
         SiteList *list = NULL;
-        int rc = site_get(c, s->name, &c->arena, &list);
-        if (rc && rc != ERR_NOT_FOUND) return rc;
-        const char *text = rc ? c->err.text : list->sites[0]->note;
-        *ret = text ? strstr(text, OUTDATED_HOSTS_TEXT) : NULL;
+        int rc = service_get(c, API(list_sites, &list, .limit = 1));
+        if (rc) return rc;
+        *ret = list->outdated;
         if (!*ret || clock_mono_ms() >= end_ms || interrupted()) return 0;
     }
 }

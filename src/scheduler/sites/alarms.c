@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/hash.h"
+#include "net/ports.h"
 #include "scheduler/reader/proxy/profile.h"
 #include "scheduler/sites/acme_client.h"
 #include "scheduler/state/authors.h"
@@ -14,6 +16,7 @@
 #define PROXY_ALARMS_MAX  5
 #define ROUTER_ALARMS_MAX 8
 #define FIRST_CHECKS_MS   300000
+#define CONVERSION_MS     30000 /* in which a running conversion usually makes its next update */
 
 struct group { /* the sites of one team with the same problem */
     uint64_t team;
@@ -102,6 +105,45 @@ static void proxy_alarms_add(const struct site_context *c, const struct service 
     }
 }
 
+/* A polling proxy gets twins only at this address, and only from masters that have feature level 6. */
+static bool expects_twins(const struct site_context *c, const Conclave__Services__Spec *proxy) {
+    if (c->delivery != PROXY_POLLS) return true;
+    bool asks_masters = false, has_own_token = false;
+    for (size_t i = 0; i < proxy->n_environment; i++)
+        asks_masters |= strstr(proxy->environment[i]->value, "//" MASTERS_NAME ":") != NULL;
+    for (size_t i = 0; i < proxy->n_secrets; i++)
+        has_own_token |= !strcmp(proxy->secrets[i]->name, PROXY_TOKEN_SECRET);
+    return asks_masters && has_own_token && state_config(c->lead->state)->level >= CERTIFICATES_LEVEL;
+}
+
+/* Such a proxy returns 404 for every site, which a site's own check takes for the application's response. */
+static void routeless_alarm_add(const struct site_context *c, const struct service *proxy, struct alarms *ret) {
+    char next[300];
+    if (!c->routers.count || !expects_twins(c, state_version(c->lead->state, proxy->version)->parsed)) return;
+    for (const struct proxy_host *h = c->hosts; h < c->hosts + c->host_count; h++) {
+        const struct agent *agent = state_agent(c->lead->state, h->agent);
+        ret->sites_unknown |= is_new_leader(c) && h->routeless_checks && h->routeless_checks < ROUTER_FAILED_CHECKS;
+        if (!agent || h->routeless_checks < ROUTER_FAILED_CHECKS) continue;
+        (void)snprintf(next, sizeof next, "find the cause with conclave logs %s%s", proxy->name,
+                       c->delivery == PROXY_POLLS ? ", or run conclave proxy up --update" : "");
+        alarms_add(ret, "SITE_NO_ROUTE", 0, next, "the proxy on %.100s has not loaded any routes, so sites return 404",
+                   agent->hostname);
+        alarms_last_about(ret, h->agent);
+        alarms_last_only_warns(ret);
+        return;
+    }
+}
+
+/* An interrupted conversion leaves working sites, so nothing else would reveal it. */
+static void conversion_alarm_add(const struct site_context *c, const struct service *proxy, struct alarms *ret) {
+    const struct version *version = state_version(c->lead->state, proxy->version);
+    if (!spec_proxy_is_partly_converted(version->parsed) || clock_wall_ms() < version->created_wall_ms + CONVERSION_MS)
+        return;
+    alarms_add(ret, "PROXY_PARTLY_CONVERTED", 0, "run conclave proxy up --every-host",
+               "the conversion of the proxy is unfinished, so its hosts do not serve their own ports yet");
+    alarms_last_only_warns(ret);
+}
+
 /* Reports the routers that belong to no site, such as those with only HostRegexp. Each team gets one alarm. */
 static void router_alarms_add(const struct site_context *c, const struct site_circumstances *circumstances,
                               struct alarms *ret) {
@@ -137,6 +179,8 @@ void site_alarms_add(const struct site_context *c, const struct site_circumstanc
     struct groups groups = {.count = 0};
     if (!proxy) return;
     proxy_alarms_add(c, proxy, ret);
+    routeless_alarm_add(c, proxy, ret);
+    conversion_alarm_add(c, proxy, ret);
     router_alarms_add(c, circumstances, ret);
     if (c->role_over_limit) {
         alarms_add(ret, "SITE_LIMIT", 0, "remove names from its rules, or use HostRegexp with a wildcard certificate",

@@ -211,7 +211,9 @@ static void proxy_finding_take(struct site_context *c, struct proxy_host *host, 
     host->is_checked = true;
     host->has_responded |= finding->status != 0;
     host->failed_checks = finding->status ? 0 : host->failed_checks + 1;
-    if (router_table_take(&c->routers, host->agent, finding) || host->failed_checks)
+    if (finding->has_lacks_routes) host->routeless_checks = finding->lacks_routes ? host->routeless_checks + 1 : 0;
+    const bool is_unconfirmed = host->routeless_checks && host->routeless_checks < ROUTER_FAILED_CHECKS;
+    if (router_table_take(&c->routers, host->agent, finding) || host->failed_checks || is_unconfirmed)
         host->check_due_ms = now_ms + CONFIRMATION_MS;
 }
 
@@ -232,10 +234,14 @@ static void certificate_take(const struct site_context *c, struct site_entry *si
         is_expected && f->served.expires_wall_ms <= f->checked_wall_ms ? f->failed_certificates + 1 : 0;
 }
 
+static bool status_is_failure(uint32_t status) {
+    return status == 500 || (status >= 502 && status <= 504);
+}
+
 static void response_take(struct site_entry *site, const Finding *finding) {
     struct site_findings *f = &site->findings;
     f->is_unrouted = finding->unrouted && site->checked && site->checked->matches_check;
-    const bool failed = finding->error || f->is_unrouted || (finding->status >= 502 && finding->status <= 504);
+    const bool failed = finding->error || f->is_unrouted || status_is_failure(finding->status);
     f->status = finding->status;
     (void)snprintf(f->error, sizeof f->error, "%s", finding->error ? finding->error : "");
     f->failed_requests = failed && site->checked && site->checked->serving ? f->failed_requests + 1 : 0;

@@ -17,6 +17,7 @@
 
 #define CERTIFICATES_PER_TICK 250
 #define BYTES_PER_TICK        (2 << 20)
+#define OUTDATED_HOSTS_TEXT   "the proxy may still serve an earlier certificate on "
 #define HOST_NAMES_BYTES      100
 
 /* The limit protects the masters, which the internet reaches through this router. */

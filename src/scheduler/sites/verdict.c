@@ -232,7 +232,8 @@ static bool response_judge(const struct judgement *j) {
         SAY(j->verdict->next, SITE_REJECTION_ADVICE, j->circumstances->proxy, route->service);
         return true;
     }
-    problem_set(j, "SITE_NOT_RESPONDING", true);
+    /* An application may return 500 for this path alone. */
+    problem_set(j, "SITE_NOT_RESPONDING", f->status != 500);
     if (f->status)
         SAY(j->verdict->text, "%.120s returns %u through the proxy on %.60s", route->url, f->status,
             checked_machine(j));

@@ -15,6 +15,10 @@ bool spec_is_floating_ip(const Conclave__Services__Spec *spec) {
     return spec->stack && !strcmp(spec->stack, FLOATING_IP_STACK) && spec_is_privileged(spec);
 }
 
+bool spec_proxy_is_partly_converted(const Conclave__Services__Spec *spec) {
+    return spec_proxy_delivery(spec) == PROXY_GETS_CERTIFICATES && (!spec->global || spec->n_public_ports);
+}
+
 const char *spec_proxy_hosts(const Conclave__Services__Spec *spec) {
     for (size_t i = 0; spec->proxy && i < spec->n_deploy_labels; i++)
         if (!strcmp(spec->deploy_labels[i]->key, PROXY_HOSTS_LABEL)) return spec->deploy_labels[i]->value;

@@ -11,10 +11,11 @@
 #include "conclave/services.pb-c.h"
 #include "wire/rights.h"
 
-#define FLOATING_IP_STACK "floating-ip"
-#define PROXY_STACK       "proxy"
-#define PROXY_USER        "proxy"
-#define PROXY_VOLUME      "proxy_certificates"
+#define FLOATING_IP_STACK  "floating-ip"
+#define PROXY_STACK        "proxy"
+#define PROXY_USER         "proxy"
+#define PROXY_TOKEN_SECRET "proxy-token"
+#define PROXY_VOLUME       "proxy_certificates"
 
 #define CAPABILITY_SERVES_PROXY 2048 /* as in link.proto */
 
@@ -29,6 +30,8 @@ enum proxy_delivery {              /* the key x-proxy: what the agents write int
                       PROXY_GETS_CERTIFICATES /* and routes */
 };
 enum proxy_delivery spec_proxy_delivery(const Conclave__Services__Spec *spec);
+/* Whether it gets the cluster's certificates, but does not yet serve the ports of each of its hosts. */
+bool spec_proxy_is_partly_converted(const Conclave__Services__Spec *spec);
 
 /* A proxy with x-proxy runs only on the hosts in this entry of deploy.labels: `masters`, `all` or agent IDs, separated
  * by commas. Constraints cannot protect its private keys, because an agent chooses its own name and attributes. */

@@ -9,9 +9,6 @@
  * has sent it, which the agent has now written. The others are unused. */
 #define PROXY_RECEIPT_DIGESTS (PROXY_FILE_PARTS + 1)
 
-/* While receipts are missing, GET sites/NAME ends the site's note, or the text of its 404, with this and the hosts.
- * `conclave site` looks for it. */
-#define OUTDATED_HOSTS_TEXT  "the proxy may still serve an earlier certificate on "
-#define OUTDATED_HOSTS_BYTES 180
+#define OUTDATED_HOSTS_BYTES 180 /* of the sentence that names the hosts without a receipt */
 
 #endif

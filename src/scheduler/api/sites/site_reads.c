@@ -195,10 +195,10 @@ void serve_list_sites(struct call *call) {
     out.has_left_out = out.left_out > 0;
     out.proxy = proxy_row(&l);
     char outdated[OUTDATED_HOSTS_BYTES];
-    const bool is_outdated =
-        *name && sites_outdated_hosts(call->parts->sites, caller_may(call->caller, RIGHT_VIEW), outdated);
-    if (is_outdated && out.n_sites) note_append(&l, out.sites[0], outdated);
-    if (is_outdated && !out.n_sites)
+    if (sites_outdated_hosts(call->parts->sites, caller_may(call->caller, RIGHT_VIEW), outdated))
+        out.outdated = outdated;
+    if (*name && out.outdated && out.n_sites) note_append(&l, out.sites[0], outdated);
+    if (*name && out.outdated && !out.n_sites)
         call_reply_format(call, 404, "Site %.50s not found, but %s", name, outdated);
     else if (*name && !out.n_sites)
         call_reply_format(call, 404, "Site %s not found: see conclave site ls", name);
