@@ -2,6 +2,8 @@
 #include "agent/engine/image_holds.h"
 
 #include <dirent.h>
+#include <errno.h>
+#include <string.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -9,6 +11,7 @@
 
 #include "agent/common/cache_files.h"
 #include "agent/common/preparer.h"
+#include "base/log.h"
 
 #define LIST_BYTES     (1u << 20)
 #define SHORT_LIFE_S   20
@@ -88,8 +91,9 @@ static void use_note(struct image_holds *h, int dir_fd, const char *name, bool h
 static void mark_update(const struct image_holds *h, int dir_fd, const char *name) {
     const struct entry *e = entry_find(h, name);
     struct stat st;
-    if (entry_stat(dir_fd, name, &st) && (e && e->crashed_ms) != ((st.st_mode & HOLD_MARK) != 0))
-        (void)fchmodat(dir_fd, name, (st.st_mode & ALLPERMS) ^ HOLD_MARK, 0);
+    if (!entry_stat(dir_fd, name, &st) || (e && e->crashed_ms) == ((st.st_mode & HOLD_MARK) != 0)) return;
+    if (fchmodat(dir_fd, name, (st.st_mode & ALLPERMS) ^ HOLD_MARK, 0) != 0)
+        log_event(LOG_DEBUG, "image_hold_not_recorded", "entry=%s error=\"%s\"", name, strerror(errno));
 }
 
 /* Returns whether the entry must stay listed. */
