@@ -20,6 +20,15 @@ from webhook_receiver import Receiver
 
 HALTED = 2
 ROLL = "maintenance", "roll"
+STUBBORN = """
+services:
+  sleeper:
+    image: oci:/srv/image:base
+    x-host: true
+    command: [sh, -c, "trap '' TERM; while sleep 0.2; do :; done"]
+    stop_grace_period: 24h
+    deploy: {placement: {constraints: [node.hostname == h4]}}
+"""
 
 
 class Site(UpkeepSite):
@@ -106,6 +115,8 @@ def a_wrong_package_changes_nothing(site: Site) -> None:
     assert "is not a .deb or .rpm" in site.text("upgrade", "apply", "/etc/passwd", status=64)
     output = site.text("upgrade", "apply", site.package_variant("9.2.0", for_arm), status=HALTED)
     assert "the package is for riscv64" in output and "No host was changed" in output, output
+    output = site.text("upgrade", "apply", site.package_variant("0.5.0"), status=HALTED)
+    assert "cannot run at this cluster's feature level" in output and "No host was changed" in output, output
     assert site.versions() == versions
     site.await_health()
 
@@ -203,6 +214,13 @@ def a_roll_waits_for_work_that_cannot_be_repeated(site: Site) -> None:
     site.cli("batch", "wait", "1")
 
 
+def a_long_grace_period_does_not_halt_a_roll(site: Site) -> None:
+    site.up("stubborn", STUBBORN)
+    site.cli(*ROLL, "h4", "--run", "true", "--timeout", "30s")
+    assert site.is_in_service()
+    site.cli("compose", "-p", "stubborn", "down", "--timeout", "0")
+
+
 def a_schedule_repeats_a_roll_until_its_author_loses_admin(site: Site) -> None:
     site.user("ada", "admin")
     site.reboots = []
@@ -248,6 +266,7 @@ LONG = [
     a_host_that_never_returns_halts_the_roll,
     a_roll_survives_a_killed_leader_at_each_step,
     a_roll_waits_for_work_that_cannot_be_repeated,
+    a_long_grace_period_does_not_halt_a_roll,
     a_schedule_repeats_a_roll_until_its_author_loses_admin,
     a_host_with_only_a_master_opts_in,
     an_upgrade_raises_the_level_on_request,

@@ -175,7 +175,7 @@ def remove_and_look(guest: Guest) -> None:
     assert guest.out('while read -r file; do [ ! -f "$file" ] || echo "$file"; done </root/files') == ""
     assert guest.out("find /etc /usr/lib /usr/share /var/lib -maxdepth 2 -name '*conclave*' | sort").split() == [
         "/var/lib/conclave", "/var/lib/conclave-agent", "/var/lib/conclave-tls"]
-    guest.run("rm -rf /var/lib/conclave /var/lib/conclave-agent /var/lib/conclave-tls")
+    guest.run("rm -rf /var/lib/conclave /var/lib/conclave-agent /var/lib/conclave-host /var/lib/conclave-tls")
 
 
 @pytest.mark.short

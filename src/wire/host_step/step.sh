@@ -160,6 +160,8 @@ package_fetch() {
         fail "the package was damaged in transit"
     fi
     "${format}_check" "$new"
+    offered=$("${format}_version" "$new")
+    case $offered in 0.[1-5].*) fail "the package has version $offered, which cannot run at this cluster's feature level" ;; esac
 }
 
 installed_save() {

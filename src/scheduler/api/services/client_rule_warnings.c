@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "scheduler/state/agent_version.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/services/services.h"
 #include "services/proxy/client_rules.h"
@@ -31,10 +32,8 @@ static bool proxy_is_direct(const struct state *state) {
 
 /* Agents before 0.6.0 give every forwarded client a private address. */
 static const struct agent *old_agent_find(const struct state *state) {
-    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));) {
-        const char *v = a->version;
-        if (!agent_given_up(a) && !strncmp(v, "0.", strlen("0.")) && v[2] >= '0' && v[2] < '6' && v[3] == '.') return a;
-    }
+    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));)
+        if (!agent_given_up(a) && agent_is_before_0_6(a)) return a;
     return NULL;
 }
 

@@ -277,7 +277,8 @@ static void removal_describe(const struct op_view *view, OpReport *ret) {
         FIELD_APPEND(view->arena, ret, notes, builder_text(view->arena, "Confirmed later: %s", progress->question));
     FIELD_APPEND(view->arena, ret, notes,
                  (char *)"To erase the host, run as root on it: apt-get purge -y conclave (or dnf remove -y conclave), "
-                         "and then rm -rf /var/lib/conclave /var/lib/conclave-agent /var/lib/conclave-tls");
+                         "and then rm -rf /var/lib/conclave /var/lib/conclave-agent /var/lib/conclave-host "
+                         "/var/lib/conclave-tls");
 }
 
 const struct op_driver removal_driver = {.plan = &conclave__host_removal__plan__descriptor,

@@ -6,6 +6,7 @@
 
 #include "scheduler/agents/host_frames.h"
 #include "scheduler/node/master_info.h"
+#include "scheduler/state/agent_version.h"
 #include "services/spec/zones.h"
 
 #define TIMEOUT_MS  1800000
@@ -101,10 +102,11 @@ static void agent_consider(struct builder *b, const struct agent *agent) {
     const bool runs_steps = agents_run_host_steps(b->parts->agents, agent->number);
     if (!agents_here(b->parts->agents, agent->number)) {
         host_leave_out(b, agent->hostname, "it is not responding");
+    } else if (agent_is_before_0_6(agent)) {
+        host_leave_out(b, agent->hostname, "its agent is older than 0.6.0; install the package there, and restart it");
     } else if (!runs_steps && !master) {
         host_leave_out(b, agent->hostname,
-                       "its agent is older than 0.6.0, does not run as root under systemd, or has opted out "
-                       "with " HOST_OPT_OUT_FILE);
+                       "its agent does not run as root under systemd, or has opted out with " HOST_OPT_OUT_FILE);
     } else {
         RollHost *host = host_add(b);
         FIELD_SET(host, agent, agent->number);

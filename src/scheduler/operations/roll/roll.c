@@ -10,7 +10,6 @@
 #include "scheduler/operations/roll/plan.h"
 #include "scheduler/operations/roll/wave.h"
 #include "scheduler/operations/roll/workloads.h"
-#include "scheduler/state/drain.h"
 
 #define SETTLE_MS      3000   /* for a new leader to hear from the agents and the other masters */
 #define STEADY_MS      3000   /* for which returned hosts must stay healthy */
@@ -227,19 +226,19 @@ static void wave_continue(struct roll *r, bool may_start) {
     }
 }
 
+/* A tenant chooses its own grace period, so that must not be able to halt a roll. */
 static void wave_stop(struct roll *r) {
-    const struct agent *busy = NULL;
-    for (size_t i = 0; i < r->run->hosts.agent_count && !busy; i++) {
-        const struct agent *agent = state_agent(r->state, r->run->hosts.agents[i]);
-        if (agent && agent_running_tasks(agent)) busy = agent;
-    }
-    if (!busy || r->run->op->canceling)
+    const struct task *task = workloads_first_running(r);
+    if (!task || r->run->op->canceling) {
         wave_continue(r, !r->run->op->canceling);
-    else if (has_timed_out(r, 0))
-        roll_halt(r, builder_text(r->scratch, "the tasks on %s have not stopped in time; see conclave task ls",
-                                  busy->hostname));
-    else
-        op_wait(r->run, "the tasks on %s are stopping", busy->hostname);
+    } else if (has_timed_out(r, STEP_MARGIN_MS)) {
+        roll_halt(r, builder_text(r->scratch, "task %s on %s has not ended, although it was killed; check that host",
+                                  task->id, state_agent(r->state, task->agent)->hostname));
+    } else {
+        if (has_timed_out(r, 0)) workloads_kill(r);
+        op_wait(r->run, "task %s on %s is stopping, and is killed at the timeout", task->id,
+                state_agent(r->state, task->agent)->hostname);
+    }
 }
 
 /* A second failure can happen after the step was committed, so the hazards are checked again for each order. */

@@ -55,7 +55,7 @@ static const char *quorum_hazard(const struct roll *r, uint64_t id) {
     if (!masters_health_survives(health, 1u << index))
         return broken ? builder_text(r->scratch, "the cluster would lose quorum, because master %" PRIu64 " %s",
                                      broken->id, master_fault_text(broken->fault))
-                      : "the cluster would lose quorum; see conclave members ls";
+                      : "the cluster would lose quorum; add a master, or cancel and start again to accept that";
     agents_standbys_active(r->run->parts->agents, &r->masters, standby_cuts);
     return standby_loss_strands(standby_cuts, health, 1u << index)
                ? "some agents could not reach the other masters; see conclave status"

@@ -7,12 +7,14 @@
 
 #include "scheduler/operations/roll/plan.h"
 #include "scheduler/state/batches/batches.h"
+#include "scheduler/state/drain.h"
 #include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/volumes/replicas.h"
 
-#define PLACEMENT_MS 10000 /* a successor that has no machine after this time has nowhere to go */
-#define HAND_OVER_MS 15000 /* a volume that is not moving after this time cannot switch to its secondary */
-#define IGNORED_MS   60000 /* for the copies of a broken service to move */
+#define PLACEMENT_MS  10000 /* a successor that has no machine after this time has nowhere to go */
+#define HAND_OVER_MS  15000 /* a volume that is not moving after this time cannot switch to its secondary */
+#define IGNORED_MS    60000 /* for the copies of a broken service to move */
+#define KILLS_AT_ONCE 100
 
 static struct agent_set held_agents(const struct roll *r) {
     return (struct agent_set){r->run->hosts.agents, r->run->hosts.agent_count};
@@ -258,6 +260,28 @@ struct evacuation workloads_evacuation(const struct roll *r) {
                                         .is_patient = !volume_replicated(v)};
     }
     return found;
+}
+
+const struct task *workloads_first_running(const struct roll *r) {
+    const struct task *task = NULL;
+    for (size_t i = 0; i < r->run->hosts.agent_count && !task; i++) {
+        const struct agent *agent = state_agent(r->state, r->run->hosts.agents[i]);
+        if (agent && agent_running_tasks(agent)) task = live_task_after(agent, NULL);
+    }
+    return task;
+}
+
+void workloads_kill(const struct roll *r) {
+    unsigned count = 0;
+    for (size_t i = 0; i < r->run->hosts.agent_count; i++) {
+        const struct agent *agent = state_agent(r->state, r->run->hosts.agents[i]);
+        for (const struct task *t = NULL; agent && (t = live_task_after(agent, t));) {
+            const struct command *kill = COMMAND(task_kill, .framework_id = state_framework(r->state, t->framework)->id,
+                                                 .task_id = t->id, .has_grace_ms = true, .grace_ms = 0);
+            if (!task_kill_changes(t, kill->message->task_kill)) continue;
+            if (leader_propose(r->run->lead, r->run->op->user, kill, NULL, NULL) || ++count == KILLS_AT_ONCE) return;
+        }
+    }
 }
 
 /* ---- the recovery ---- */

@@ -27,6 +27,10 @@ struct evacuation {
     const struct service *stranded; /* the obstacle is this service's last ready copy, which cannot move */
 };
 struct evacuation workloads_evacuation(const struct roll *r);
+/* Returns a task that still runs on the wave's hosts, or NULL. */
+const struct task *workloads_first_running(const struct roll *r);
+/* Ends the grace periods of some of those tasks. */
+void workloads_kill(const struct roll *r);
 /* Lets a later attempt stop the service's last ready copy. */
 void workloads_accept_downtime(struct roll *r, const struct service *service);
 const char *workloads_recovery(const struct roll *r);
