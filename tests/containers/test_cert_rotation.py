@@ -180,6 +180,16 @@ def test_it_survives_a_killed_leader_at_each_step(site):
     assert site.copies("rows-db")[0]["task"] == running
 
 
+def test_a_client_with_a_ca_file_gets_the_new_bundle(site):
+    old = site.where / "old.pem"
+    old.write_text(site.bundle(site.masters[0]))
+    output = site.cli("cert", "rotate", "--no-other-clients", CONCLAVE_CA=str(old), XDG_CONFIG_HOME=str(site.where)).stderr
+    assert site.bundle(site.leading()) in output
+    new = site.files(site.leading()) / "ca.pem"
+    site.cli("login", site.cluster.http, "--ca", new, stdin=site.cluster.admin, CONCLAVE_TOKEN="")
+    until("all hosts are connected", site.is_whole)
+
+
 def test_an_agent_that_is_off_is_named_before_it_is_locked_out(site):
     site.agents[1].kill()
     until("the plan names it", lambda: "agent a2" in site.text("cert", "rotate", "--plan"))

@@ -98,9 +98,10 @@ void last_agent_warn(const struct options *o, const char *way_back) {
     arena_done(&arena);
 }
 
-static const char *drained_verdict(const struct options *o, const char *agent_id, bool has_volumes) {
+static const char *drained_verdict(const struct options *o, const Conclave__Admin__Agent *a, bool has_volumes) {
+    if (a->held_by_operation) return "but an operation is working on it; see conclave operation show";
     if (has_volumes) return "but it still has volumes";
-    const struct points_left points = points_left_on(o, agent_id, false);
+    const struct points_left points = points_left_on(o, a->id, false);
     if (points.is_unknown) return "but its restore points could not be listed; see conclave volume history";
     return points.count ? "but it still has the only copy of a restore point" : "it can be taken away";
 }
@@ -108,8 +109,7 @@ static const char *drained_verdict(const struct options *o, const char *agent_id
 static void drain_tell(const struct options *o, const Conclave__Admin__Agent *a, bool has_volumes) {
     char time[32];
     if (a->running == 0) {
-        printf("%s (%s) is drained: no task runs there; %s\n", a->id, a->hostname,
-               drained_verdict(o, a->id, has_volumes));
+        printf("%s (%s) is drained: no task runs there; %s\n", a->id, a->hostname, drained_verdict(o, a, has_volumes));
         return;
     }
     printf("%s (%s) is draining: it gets no new tasks; %u still run%s there", a->id, a->hostname, a->running,

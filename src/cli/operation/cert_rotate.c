@@ -55,13 +55,15 @@ static int on_report(struct operation_client *c, const OperationReport *report) 
     const bool asks = operation_needs_confirmation(report);
     if (!*r->ca_path || (!asks && !report->finished)) return 0;
     int rc = trust_update(&c->client, r->ca_path);
-    if (rc == ERR_NOT_FOUND && report->finished)
-        stack_report("note: replace %s with this bundle, which is also /etc/conclave/ca.pem on the masters:\n%s",
-                     r->ca_path, connection_ca_pem());
-    else if (rc == ERR_NOT_FOUND || (rc && !asks))
+    if (rc == ERR_NOT_FOUND && report->finished) {
+        stack_report("note: replace %s with this bundle, which is also /etc/conclave/ca.pem on the masters:",
+                     r->ca_path);
+        (void)fputs(connection_ca_pem(), stderr);
+    } else if (rc == ERR_NOT_FOUND || (rc && !asks)) {
         stack_report("note: %s", c->client.err.text);
-    else if (rc)
+    } else if (rc) {
         return err_wrap(&c->client.err, "cannot update the saved login, so the operation waits");
+    }
     c->confirms = r->clients_ready;
     return 0;
 }

@@ -249,9 +249,12 @@ static void wave_perform(struct roll *r) {
     if (work.pending && is_canceled && !is_upgrade && wave_fault(r))
         wave_release(r, NULL);
     else if (work.pending && has_timed_out(r, reboots ? 0 : is_upgrade ? ROLLBACK_MS : STEP_MARGIN_MS))
-        roll_halt(
-            r, builder_text(r->scratch, "%s %s; start it, or retire it with conclave host remove", work.pending,
-                            reboots ? "has not returned from its reboot" : "has not reported the result of its step"));
+        roll_halt(r,
+                  builder_text(
+                      r->scratch,
+                      "%s %s; start it, check journalctl -u 'conclave-*' there, or retire it with conclave host remove",
+                      work.pending,
+                      reboots ? "has not returned from its reboot" : "has not reported the result of its step"));
     else if (work.pending)
         op_wait(r->run, "%s has not %s yet", work.pending, reboots ? "returned" : "finished");
     else if (work.failure)
