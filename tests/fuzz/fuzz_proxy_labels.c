@@ -63,8 +63,9 @@ static struct made service_of(const char *name, char **rest) {
         pair->key = strsep(&line, "=");
         pair->value = line ? line : (char *)"";
     }
-    CHECK(!proxy_reach_find(&spec, &spec, (struct ipv4_range){0}).key);       /* What is allowed may stay. */
-    CHECK(!proxy_route_loss_find(&spec, &spec, (char[PROXY_NOTE_BYTES]){0})); /* An unchanged file passes. */
+    CHECK(!proxy_reach_find(&spec, &spec, (struct ipv4_range){0}).key); /* What is allowed may stay. */
+    const struct proxy_traits proxy = {true, "web websecure"};
+    CHECK(!proxy_route_loss_find(&spec, &spec, &proxy, (char[PROXY_NOTE_BYTES]){0})); /* An unchanged file passes. */
     urls_check(&spec);
     client_rules_check(&spec);
     return make_packed(COMMAND(service_put, .name = (char *)name, .role = (char *)name, .spec = &spec)->message);

@@ -110,9 +110,10 @@ static void an_update_that_leaves_a_copy_gets_no_note(void **state) {
 static const char *loss_of(const char *before, const char *after) {
     static char text[PROXY_NOTE_BYTES];
     static uint8_t packed[4000];
+    const struct proxy_traits proxy = {true, "web websecure websecure2"};
     const size_t len = conclave__services__spec__pack(service_with("  labels:\n", before)->spec, packed);
     Conclave__Services__Spec *current = conclave__services__spec__unpack(NULL, len, packed);
-    const bool found = proxy_route_loss_find(current, service_with("  labels:\n", after)->spec, text);
+    const bool found = proxy_route_loss_find(current, service_with("  labels:\n", after)->spec, &proxy, text);
     conclave__services__spec__free_unpacked(current, NULL);
     return found ? text : "";
 }
@@ -125,6 +126,8 @@ static void a_mistake_that_takes_a_router_out_of_service_is_found(void **state) 
     assert_non_null(strstr(loss_of(LIVE, LIVE ROUTER("a", "middleware=x")), "did you mean middlewares?"));
     assert_non_null(strstr(loss_of(LIVE, "  - 'traefik.http.router.a.rule=Host(`a.b`)'\n"), "did you mean routers?"));
     assert_non_null(strstr(loss_of(LIVE, RULE("Hots(`a.b`)")), "routers.a.rule"));
+    assert_non_null(strstr(loss_of(LIVE, RULE("Host(`a.b`,`c.d`)")), "needs ruleSyntax=v2"));
+    assert_non_null(strstr(loss_of(LIVE, LIVE ROUTER("a", "entrypoints=websecur")), "did you mean websecure?"));
     assert_non_null(strstr(loss_of(LIVE, LIVE LOGIN ROUTER("a", "middlewares=logn")), "did you mean login?"));
     assert_non_null(
         strstr(loss_of(LIVE, LIVE LOGIN ROUTER("b", "rule=Path(") ROUTER("b", "middlewares=login")), "b.rule"));
@@ -133,6 +136,9 @@ static void a_mistake_that_takes_a_router_out_of_service_is_found(void **state) 
 static void changes_that_resemble_such_a_mistake_pass(void **state) {
     (void)state;
     assert_string_equal(loss_of(LIVE, ROUTER("b", "rule=Host(`c.d`)")), "");
+    assert_string_equal(loss_of(LIVE, RULE("Host(`a.b`,`c.d`)") ROUTER("a", "ruleSyntax=v2")), "");
+    assert_string_equal(loss_of(LIVE, LIVE ROUTER("a", "entrypoints=internal")), "");
+    assert_string_equal(loss_of(LIVE, LIVE ROUTER("a", "entrypoints=websecure2")), "");
     assert_string_equal(loss_of(LIVE, "  - 'other=1'\n"), "");
     assert_string_equal(loss_of(LIVE, LIVE "  - 'traefik.enabled=false'\n"), "");
     assert_string_equal(loss_of(LIVE, LIVE "  - 'traefik.port=80'\n"), "");

@@ -3,8 +3,7 @@
 
 #include <stdio.h>
 
-#include "scheduler/reader/proxy/profile.h"
-#include "scheduler/reader/proxy/routing.h"
+#include "scheduler/reader/proxy/aliases.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/services/rollback.h"
 #include "services/proxy/reach.h"
@@ -33,16 +32,31 @@ int label_rights_check(const struct caller *caller, const struct state *state, c
                    reach.how);
 }
 
+/* Returns NULL unless the service has a copy that serves, and labels for a proxy. */
+static const Conclave__Services__Spec *running_site(const struct state *state, const char *name) {
+    const struct service *known = state_service_by_name(state, name);
+    if (!known || known->removed || known->stopped || !known->counts.ready) return NULL;
+    const Conclave__Services__Spec *spec = state_version(state, known->version)->parsed;
+    return spec_is_proxied(spec) ? spec : NULL;
+}
+
 int label_mistakes_check(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count,
                          struct err *err) {
-    char mistake[PROXY_NOTE_BYTES];
-    for (size_t i = 0; i < count; i++) {
-        const struct service *known = state_service_by_name(state, puts[i]->name);
-        if (!known || known->removed || known->stopped || !known->counts.ready) continue;
-        const Conclave__Services__Spec *current = state_version(state, known->version)->parsed;
-        if (!spec_is_proxied(current) || !proxy_route_loss_find(current, puts[i]->spec, mistake)) continue;
-        if (!state_cluster_proxy(state)) return 0;
-        (void)err_set(err, ERR_INVALID, "This update would take a site of %.30s offline, because %.170s", known->name,
+    char mistake[PROXY_NOTE_BYTES], entry_points[ENTRY_POINT_NAMES_BYTES];
+    struct proxy_profile profile;
+    size_t i = 0;
+    while (i < count && !running_site(state, puts[i]->name))
+        i++;
+    const struct service *proxy = i < count ? state_cluster_proxy(state) : NULL;
+    if (!proxy) return 0;
+    proxy_profile_read(state_version(state, proxy->version)->parsed, &profile);
+    entry_point_names_write(&profile, entry_points);
+    const bool is_known = profile.entry_point_count > 0;
+    const struct proxy_traits traits = {is_known && !profile.has_v2_default, is_known ? entry_points : NULL};
+    for (; i < count; i++) {
+        const Conclave__Services__Spec *current = running_site(state, puts[i]->name);
+        if (!current || !proxy_route_loss_find(current, puts[i]->spec, &traits, mistake)) continue;
+        (void)err_set(err, ERR_INVALID, "This update would take a site of %.30s offline, because %.170s", puts[i]->name,
                       mistake);
         (void)utf8_repair(err->text);
         return err->code;

@@ -40,6 +40,12 @@ static uint32_t alias_find(const struct proxy_profile *p, const char *stack, str
     return proxy_word_among(name.at, name.len, HTTP_NAMES) ? bit_named(p, ENTRY_POINT_HTTP) : 0;
 }
 
+void entry_point_names_write(const struct proxy_profile *p, char ret[ENTRY_POINT_NAMES_BYTES]) {
+    char *end = stpcpy(ret, HTTP_NAMES " " HTTPS_NAMES);
+    for (size_t i = 0; i < p->entry_point_count; i++)
+        end = stpcpy(stpcpy(end, " "), p->entry_points[i].name);
+}
+
 static uint32_t defaults_of(const struct proxy_profile *p) {
     uint32_t all = 0, marked = 0;
     for (const struct entry_point *e = p->entry_points; e < p->entry_points + p->entry_point_count; e++) {

@@ -8,6 +8,8 @@
 #include "scheduler/reader/proxy/profile.h"
 #include "scheduler/reader/proxy/routing.h"
 
+#define ENTRY_POINT_NAMES_BYTES (PROFILE_ITEMS_MAX * PROFILE_NAME_BYTES + 128)
+
 struct aliases { /* begins with only its profile */
     struct proxy_profile profile;
     /* private */
@@ -31,5 +33,7 @@ void aliases_add(struct aliases *a, const struct site *site);
 void aliases_read(const struct aliases *a, const struct site *site, const struct proxy_object *router,
                   struct router_reading *ret);
 void aliases_done(struct aliases *a);
+/* Writes the names of the proxy's entry points and of their aliases, separated by spaces. */
+void entry_point_names_write(const struct proxy_profile *p, char ret[ENTRY_POINT_NAMES_BYTES]);
 
 #endif

@@ -49,6 +49,7 @@ void proxy_profile_read(const Conclave__Services__Spec *spec, struct proxy_profi
         const Conclave__Services__Pair *pair = spec->environment[i];
         char name[PROFILE_NAME_BYTES];
         const char *setting = variable_split(pair->key, "TRAEFIK_ENTRYPOINTS_", name);
+        ret->has_v2_default |= !strcasecmp(pair->key, "TRAEFIK_CORE_DEFAULTRULESYNTAX") && !strcmp(pair->value, "v2");
         if (setting) entry_point_read(ret, name, setting, pair->value);
         if (variable_split(pair->key, "TRAEFIK_CERTIFICATESRESOLVERS_", name) && !profile_has_resolver(ret, name) &&
             ret->resolver_count < PROFILE_ITEMS_MAX)

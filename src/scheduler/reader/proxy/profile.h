@@ -23,6 +23,7 @@ struct proxy_profile {
     size_t entry_point_count; /* 0: it is configured in another way, so nothing is known about it */
     char resolvers[PROFILE_ITEMS_MAX][PROFILE_NAME_BYTES];
     size_t resolver_count;
+    bool has_v2_default;  /* rules without ruleSyntax are read in the syntax of Traefik 2 */
     const char *resolver; /* of the HTTPS entry point, or NULL; borrowed from the specification */
 };
 
