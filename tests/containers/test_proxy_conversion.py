@@ -134,6 +134,16 @@ def visitor(host: str, proxy_header: bytes = b"", forwarded: str = "") -> str:
             return response.read().decode().rpartition("\r\n\r\n")[2].split(maxsplit=2)[2].strip()
 
 
+def test_the_names_in_tls_domains_get_certificates(bed):
+    names = "main.test", "alternative.test"
+    bed.pebble.names_point(dict.fromkeys((*NAMES, *names), bed.host))
+    labels = {"a.rule": "HostRegexp(`^(main|alternative)[.]test$$`)", "a.tls.certresolver": "le"}
+    bed.up("wide", site_stack(labels | {"a.tls.domains[0].main": names[0], "a.tls.domains[0].sans": names[1]}))
+    for name in names:
+        assert bed.pebble.visit(bed.host, name, "/")[1].startswith("wide-web")
+        assert bed.site(name)["certificate"]["state"] == "valid"
+
+
 def test_only_a_trusted_address_can_name_the_visitor(bed):
     forwarded = "X-Forwarded-For: 198.51.100.7\r\n"
     assert visitor(bed.host, forwarded=forwarded) == f"198.51.100.7, {OUTSIDE}"

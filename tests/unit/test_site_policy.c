@@ -310,6 +310,24 @@ static void an_expiring_certificate_does_not_hide_an_outage(void **state) {
     assert_string_equal(verdict.note, "it is also down, because proxy has no healthy copy");
 }
 
+static void a_supplied_certificate_that_no_rule_names_is_watched(void **state) {
+    struct site_circumstances c = {f.world.state, PROXY_GETS_CERTIFICATES, "proxy", true, NULL, f.now};
+    struct site_verdict verdict;
+    (void)state;
+    (void)certificate_add("*.x.test", "", CERTIFICATE_SUPPLIED, "*.x.test", DAY);
+    refresh();
+    const struct site_entry *site = site_table_find(&f.table, "*.x.test");
+    site_judge(site, &c, &verdict);
+    assert_null(verdict.code);
+    c.now_wall_ms += DAY - 1;
+    site_judge(site, &c, &verdict);
+    assert_string_equal(verdict.code, "SITE_CERTIFICATE_EXPIRING");
+    assert_true(verdict.alerts && strstr(verdict.next, "set-cert '*.x.test' --cert"));
+    c.now_wall_ms++;
+    site_judge(site, &c, &verdict);
+    assert_string_equal(verdict.code, "SITE_CERTIFICATE_EXPIRED");
+}
+
 static void a_wildcard_serves_one_level_until_it_expires(void **state) {
     const uint64_t number = certificate_add("*.x.test", "", CERTIFICATE_SUPPLIED, "*.x.test", DAY)->number;
     struct site_entry *site = site_add("a.x.test", "red", SITE_DNS(CLUSTER));
@@ -359,6 +377,7 @@ int main(void) {
         TEST(a_removed_certificate_serves_until_each_of_its_sites_has_another),
         TEST(a_removed_certificate_serves_no_other_role_and_not_past_its_expiry),
         TEST(an_expiring_certificate_does_not_hide_an_outage),
+        TEST(a_supplied_certificate_that_no_rule_names_is_watched),
         TEST(a_wildcard_serves_one_level_until_it_expires),
         cmocka_unit_test(checks_avoid_local_addresses),
     };

@@ -252,6 +252,8 @@ static void report_print(const struct service_client *c, const struct report *r)
             service_say(c, "Address:  %s is held by %s", ip->address, ip->holders[k]);
     }
     if (address_is_unreported(r)) service_say(c, "Address:  no host reports it; see conclave why " ADDRESS_SERVICE);
+    if (r->address && r->address->services[0]->stopped && spec_is_privileged(service_wanted(r->address).spec))
+        service_say(c, "Address:  stopped; if sites point to it, run conclave start " ADDRESS_SERVICE);
     advice_print(c, status->alarms, status->n_alarms);
     advice_print(c, status->warnings, status->n_warnings);
     for (size_t i = 0; i < r->outage_count; i++)
@@ -274,7 +276,7 @@ int proxy_status_main(int argc, char **argv) {
     if (rc == 0) rc = service_look(&c, ADDRESS_SERVICE, &c.arena, &r.address);
     if (rc == 0 && r.proxy) rc = owner_check_service(&owner, r.proxy);
     if (rc == 0 && !r.proxy) {
-        rc = err_set(&c.err, ERR_NOT_FOUND, "the proxy is not deployed; run conclave proxy up");
+        rc = err_set(&c.err, ERR_NOT_FOUND, "the proxy is not deployed; run conclave proxy up --every-host");
     } else if (rc == 0) {
         outages_read(&c, &r);
         if (c.o.output == OUTPUT_TABLE)

@@ -302,7 +302,7 @@ int traefik_prepare(struct example *e, const struct traefik_settings *settings) 
     struct service_client *c = &e->client;
     const Conclave__Admin__Principals *users = NULL;
     const Conclave__Admin__Status *status = NULL;
-    if (service_get(c, API(list_users, &users))) return c->err.code; /* Only administrators get further. */
+    if (service_get(c, API(list_users, &users))) return c->err.code;
     if (api_read(&c->o, API(get_status, &status), 15000, &c->arena, &c->err)) return c->err.code;
     if (!getenv("CONCLAVE_CA_PEM") && !connection_ca_pem())
         return err_set(&c->err, ERR_EXISTS,

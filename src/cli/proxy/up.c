@@ -62,7 +62,9 @@ static int stacks_deploy(struct proxy_up *u, const char *directory) {
     u->address.directory = directory;
     u->address.up.waiting = u->waiting;
     u->address.owner.adopts = u->adopts;
+    const Conclave__Admin__Principals *users = NULL;
     int rc = proxy_begin(u, directory);
+    if (rc == 0) rc = service_get(&u->proxy.client, API(list_users, &users)); /* Only administrators get further. */
     if (rc) return example_end(&u->proxy, rc);
     if (u->proxy.stored && !u->traefik.every_host) conversion_warn_if_unfinished(u->proxy.stored);
     u->floating.every_host = traefik_is_every_host(&u->proxy, &u->traefik);

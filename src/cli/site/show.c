@@ -98,7 +98,9 @@ int site_ls_main(int argc, char **argv) {
     findings_print(&c, &list);
     (void)fflush(stdout);
     if (!list.proxy)
-        fprintf(stderr, "conclave: note: the cluster has no proxy, so it serves no sites; run conclave proxy up\n");
+        fprintf(
+            stderr,
+            "conclave: note: the cluster has no proxy, so it serves no sites; run conclave proxy up --every-host\n");
     else if (!list.n_sites)
         fprintf(stderr, "conclave: no sites found; a service gets one from a Traefik label with a Host rule\n");
     return service_client_end(&c, 0);

@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/hash.h"
 #include "net/ports.h"
 #include "scheduler/reader/proxy/profile.h"
 #include "scheduler/sites/acme_client.h"
 #include "scheduler/state/authors.h"
+#include "services/spec/proxy_labels.h"
 
 #define GROUP_SITES_MAX   5  /* that get an alarm of their own; one more alarm counts the others */
 #define SITE_ALARMS_MAX   40 /* leaves room for the other alarms of the cluster */
@@ -62,7 +62,7 @@ static void group_alarms_add(const struct group *g, size_t room, const struct si
     for (size_t i = 0; i < named; i++) {
         site_judge(g->sites[i], circumstances, &v);
         alarms_add(ret, v.code, 0, v.next, "%s", v.text);
-        alarms_last_about(ret, hash64_of(g->sites[i]->name, strlen(g->sites[i]->name)) | 1);
+        alarms_last_about(ret, site_alarm_subject(g->sites[i]));
         if (!degrades_cluster(g->sites[i], &v, circumstances->state)) alarms_last_only_warns(ret);
     }
     if (named == g->count) return;
@@ -170,14 +170,32 @@ static void router_alarms_add(const struct site_context *c, const struct site_ci
 /* A new leader needs two checks to confirm what its predecessor had found. */
 static bool is_unconfirmed(const struct site_entry *site) {
     const struct site_findings *f = &site->findings;
-    return site->route_count &&
-           (!f->checked_wall_ms || f->failed_requests == 1 || f->failed_certificates == 1 || f->failed_lookups == 1);
+    return site->route_count && (!f->checked_wall_ms || findings_await_confirmation(f));
+}
+
+/* Only the proxy on every host has an account, and any other Traefik may have taken its place. */
+static void removal_alarm_add(const struct state *state, struct alarms *ret) {
+    bool has_sites = false;
+    if (!state_acme_account(state) || !certificate_after(state, NULL)) return;
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
+        const Conclave__Services__Spec *spec = state_version(state, s->version)->parsed;
+        if (s->removed || s->stopped) continue;
+        if (spec_runs_proxy(spec)) return;
+        has_sites = has_sites || spec_is_proxied(spec);
+    }
+    if (!has_sites) return;
+    alarms_add(ret, "PROXY_NOT_RESPONDING", 0, "run conclave proxy up --every-host",
+               "the proxy was removed, so no site is served");
+    alarms_last_only_warns(ret);
 }
 
 void site_alarms_add(const struct site_context *c, const struct site_circumstances *circumstances, struct alarms *ret) {
     const struct service *proxy = context_proxy(c);
     struct groups groups = {.count = 0};
-    if (!proxy) return;
+    if (!proxy) {
+        removal_alarm_add(c->lead->state, ret);
+        return;
+    }
     proxy_alarms_add(c, proxy, ret);
     routeless_alarm_add(c, proxy, ret);
     conversion_alarm_add(c, proxy, ret);

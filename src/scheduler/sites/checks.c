@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/sites/checks.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,7 +12,9 @@
 #include "base/log.h"
 #include "scheduler/agents/agents.h"
 #include "scheduler/sites/probes.h"
+#include "scheduler/state/incidents/history.h"
 #include "scheduler/state/networks.h"
+#include "scheduler/state/operations/cluster_ops.h"
 #include "services/spec/spec_networks.h"
 #include "wire/overlay/netview.h"
 #include "wire/overlay/proxy_file.h"
@@ -242,6 +245,10 @@ static void response_take(struct site_entry *site, const Finding *finding) {
     struct site_findings *f = &site->findings;
     f->is_unrouted = finding->unrouted && site->checked && site->checked->matches_check;
     const bool failed = finding->error || f->is_unrouted || status_is_failure(finding->status);
+    const bool is_relapse = status_is_failure(finding->status) && f->status && !status_is_failure(f->status) &&
+                            site->checked && site->checked->serving;
+    f->relapses = f->relapses << 1 | is_relapse;
+    if (is_relapse) f->relapse_status = finding->status;
     f->status = finding->status;
     (void)snprintf(f->error, sizeof f->error, "%s", finding->error ? finding->error : "");
     f->failed_requests = failed && site->checked && site->checked->serving ? f->failed_requests + 1 : 0;
@@ -251,6 +258,39 @@ static bool has_address(const struct site_findings *f, const char *address) {
     for (size_t i = 0; i < f->address_count; i++)
         if (!strcmp(f->addresses[i], address)) return true;
     return false;
+}
+
+/* An absent machine has an alert of its own, unless a roll has taken it out of service. */
+static bool silence_is_explained(const struct state *state, const char *text) {
+    const struct cluster_op *op = state_op_running(state);
+    uint32_t address;
+    if ((op && op_agent_count(op)) || !ipv4_parse(text, strlen(text), &address)) return true;
+    for (const struct agent *a = NULL; (a = state_agent_next(state, a ? a->number : 0));)
+        if (!agent_given_up(a) && (a->status != AGENT_ACTIVE || a->silent) && machine_address(state, a) == address)
+            return true;
+    return false;
+}
+
+/* An open alert shows that the name has led to the cluster under an earlier leader. */
+static bool has_dns_alert(const struct state *state, const struct site_entry *site) {
+    char own[24], team[24];
+    (void)snprintf(own, sizeof own, "%" PRIu64, site_alarm_subject(site));
+    (void)snprintf(team, sizeof team, "%" PRIu64, site->team | 1);
+    for (const struct incident_entry *e = NULL; (e = incident_entry_after(state, e));)
+        if (e->active && e->kind == INCIDENT_ALARM && !strcmp(e->name, "SITE_DNS_CHANGED") &&
+            (!strcmp(e->subject, own) || !strcmp(e->subject, team)))
+            return true;
+    return false;
+}
+
+/* Because of NAT, silence counts only at one of the cluster's own addresses, or at one that has answered before. */
+static void silent_take(const struct state *state, struct site_findings *f, const Finding *finding, bool has_alert) {
+    const char *address = finding->silent ? finding->silent : "";
+    const bool has_answered = f->dns == SITE_DNS(CLUSTER) && has_address(f, address) && !*f->silent;
+    const bool counts =
+        finding->silent_is_own || has_answered || has_alert || (f->silent_checks && !strcmp(f->silent, address));
+    f->silent_checks = *address && counts && !silence_is_explained(state, address) ? f->silent_checks + 1 : 0;
+    (void)snprintf(f->silent, sizeof f->silent, "%s", address);
 }
 
 static void dns_take(struct site_findings *f, const Finding *finding) {
@@ -273,7 +313,7 @@ static uint64_t check_interval(const struct site_context *c, const struct site_e
     const uint64_t loaded_ms = c->table.count * PER_SITE_MS;
     const bool lacks_certificate = site->needs_certificate && f->served.expires_wall_ms <= f->checked_wall_ms;
     const bool is_young = f->checked_wall_ms < site->since_wall_ms + HEALTHY_MS;
-    if (f->failed_requests == 1 || f->failed_certificates == 1 || f->failed_lookups == 1) return CONFIRMATION_MS;
+    if (findings_await_confirmation(f) || __builtin_popcount(f->relapses) > 1) return CONFIRMATION_MS;
     if (site->checked && (lacks_certificate || f->failed_requests || !f->status || f->status >= 502))
         return is_young ? CONFIRMATION_MS : UNHEALTHY_MS;
     return loaded_ms > HEALTHY_MS ? loaded_ms : HEALTHY_MS;
@@ -292,6 +332,10 @@ static void site_finding_take(const struct site_context *c, struct site_entry *s
         (void)snprintf(site->findings.error, sizeof site->findings.error, "%s",
                        site->checked ? "the leader cannot reach a proxy" : "");
     }
+    const bool is_first_silence = !site->findings.dns && (finding->silent || finding->dns != SITE_DNS(CLUSTER));
+    const bool has_alert = is_first_silence && has_dns_alert(c->lead->state, site);
+    site->findings.has_reached |= has_alert;
+    silent_take(c->lead->state, &site->findings, finding, has_alert);
     dns_take(&site->findings, finding);
     site->check_due_ms = now_ms + check_interval(c, site);
 }

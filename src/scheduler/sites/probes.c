@@ -271,6 +271,7 @@ static void addresses_take(struct probe *p, const struct addrinfo *list, Finding
 /* One address of another server is enough to fail a validation. It is then listed first. */
 static void name_ask(struct probe *p, Finding *ret) {
     struct addrinfo *list = NULL;
+    char *silent = NULL;
     int rc = getaddrinfo(p->check->name, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &list);
     ret->has_dns = true;
     ret->dns = rc == EAI_NONAME || rc == EAI_NODATA ? SITE_DNS(UNRESOLVED) : SITE_DNS(UNKNOWN);
@@ -282,10 +283,13 @@ static void name_ask(struct probe *p, Finding *ret) {
         const Conclave__SiteWork__Finding__Dns dns =
             p->request->thumbprint ? challenge_try(p, address) : certificate_compare(p, address);
         if (dns != SITE_DNS(UNKNOWN)) ret->dns = dns;
+        if (dns == SITE_DNS(UNKNOWN) && !silent && !strchr(address, ':')) silent = address;
         if (dns != SITE_DNS(ELSEWHERE)) continue;
         ret->addresses[i] = ret->addresses[0];
         ret->addresses[0] = address;
     }
+    ret->silent = ret->dns == SITE_DNS(CLUSTER) ? silent : NULL;
+    ret->has_silent_is_own = ret->silent_is_own = ret->silent && is_own(p, silent);
 }
 
 /* ---- all checks ---- */

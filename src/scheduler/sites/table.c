@@ -30,6 +30,10 @@ struct site_entry *site_table_find(const struct site_table *t, const char *name)
     return entry_of(map_get(&t->index, hash_of(name), has_name, NULL, name));
 }
 
+uint64_t site_alarm_subject(const struct site_entry *site) {
+    return hash64_of(site->name, strlen(site->name)) | 1;
+}
+
 const char *site_role(const struct site_entry *site, const struct state *state) {
     if (site->route_count) return site->routes[0]->role;
     const struct certificate *c = state_certificate(state, site->name);
@@ -60,13 +64,14 @@ static bool is_better_check(const PlannedRoute *route, const PlannedRoute *best)
 
 static void route_add(struct site_entry *site, const PlannedRoute *route) {
     size_t i = 0;
+    site->needs_certificate |= route->needs_certificate;
+    if (route->of_domains && site->route_count) return; /* The name keeps its owner. */
     while (i < site->route_count &&
            (strcmp(site->routes[i]->url, route->url) != 0 || strcmp(site->routes[i]->service, route->service) != 0))
         i++;
     if (i == site->route_count && i < SITE_ROUTES_MAX) site->routes[site->route_count++] = route;
     if (is_better_check(route, site->checked)) site->checked = route;
     if (route->defect && !site->defective) site->defective = route;
-    site->needs_certificate |= route->needs_certificate;
     site->needs_update |= route->needs_update;
     site->team = role_team(route->role);
 }

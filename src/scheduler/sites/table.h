@@ -24,6 +24,8 @@ struct site_findings {
     char error[120];
     bool is_unrouted;                                              /* no router of the proxy has matched the request */
     unsigned failed_requests, failed_certificates, failed_lookups; /* consecutive checks */
+    uint32_t relapses;       /* a bit for each of the last checks that got an error status after a success */
+    uint32_t relapse_status; /* of the latest one */
     struct {
         uint64_t begins_wall_ms, expires_wall_ms; /* 0: the proxy has served none for this name */
         char issuer[100];
@@ -32,9 +34,15 @@ struct site_findings {
     Conclave__SiteWork__Finding__Dns dns; /* 0 before the first check */
     char addresses[SITE_ADDRESSES_MAX][SITE_ADDRESS_BYTES];
     size_t address_count;
-    bool has_reached; /* the name has led to the cluster at some time in this term */
+    char silent[SITE_ADDRESS_BYTES]; /* one of them that does not answer while others do, or "" */
+    unsigned silent_checks;          /* in a row; 0 if its silence proves nothing */
+    bool has_reached; /* the name has led to the cluster in this term, or an open alert says that it did */
     bool has_moved;   /* its addresses have changed since the last order */
 };
+
+static inline bool findings_await_confirmation(const struct site_findings *f) {
+    return f->failed_requests == 1 || f->failed_certificates == 1 || f->failed_lookups == 1 || f->silent_checks == 1;
+}
 
 struct site_entry {
     char name[CERTIFICATE_NAME_MAX + 1];
@@ -85,6 +93,8 @@ void site_table_choose(struct site_table *t, const struct state *state, struct k
 void site_table_done(struct site_table *t);
 
 struct site_entry *site_table_find(const struct site_table *t, const char *name); /* or NULL */
+/* Identifies the site in its alarms. */
+uint64_t site_alarm_subject(const struct site_entry *site);
 /* Returns the owner of the name, or else the role that has supplied its certificate, or "". */
 const char *site_role(const struct site_entry *site, const struct state *state);
 /* Whether a site would lose its certificate without this record. */

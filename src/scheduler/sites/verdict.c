@@ -5,7 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ISSUANCE_MS 90000 /* a new site may be without a certificate for so long */
+#define ISSUANCE_MS  90000 /* a new site may be without a certificate for so long */
+#define RELAPSES_MIN 4     /* in the last 32 checks */
 
 #define SAY(field, ...) (void)snprintf(field, sizeof(field), __VA_ARGS__)
 #define NAME            "%.100s"
@@ -91,7 +92,7 @@ static void certificate_advise(const struct judgement *j) {
             "the encryption key of its supplied certificate is missing: append the saved key to secrets.key in a "
             "master's data directory, or run conclave site set-cert or rm-cert for '%.253s'",
             name);
-    else if (record && record->source == CERTIFICATE_SUPPLIED && j->site->is_covered)
+    else if (record && record->source == CERTIFICATE_SUPPLIED && (j->site->is_covered || !j->site->route_count))
         SAY(v->next, "supply a new one with conclave site set-cert '%.253s' --cert FILE --key FILE", record->name);
     else if (record && record->source == CERTIFICATE_WILDCARD && j->site->is_covered)
         SAY(v->next, "an administrator can find the cause with conclave site show '%.253s'", record->name);
@@ -240,7 +241,20 @@ static bool response_judge(const struct judgement *j) {
     else
         SAY(j->verdict->text, "%.70s does not respond through the proxy on %.40s: %.70s", route->url,
             checked_machine(j), f->error);
-    SAY(j->verdict->next, "see conclave why %s and conclave logs %s", route->service, route->service);
+    SAY(j->verdict->next, "see conclave why %s and conclave logs %s", route->service,
+        f->status ? route->service : j->circumstances->proxy);
+    return true;
+}
+
+/* If only some copies fail, the check that would confirm a failure usually reaches another one. */
+static bool relapse_judge(const struct judgement *j) {
+    const struct site_findings *f = &j->site->findings;
+    const PlannedRoute *route = j->site->checked;
+    if (!route || !route->serving || __builtin_popcount(f->relapses) < RELAPSES_MIN) return false;
+    problem_set(j, "SITE_NOT_RESPONDING", false);
+    SAY(j->verdict->text, "%.120s returns %u for some requests", route->url, f->relapse_status);
+    SAY(j->verdict->next, "look for a failing copy with conclave logs %s, and let its health check detect that",
+        route->service);
     return true;
 }
 
@@ -279,7 +293,7 @@ static bool dns_judge(const struct judgement *j) {
     return true;
 }
 
-/* Silence alone proves nothing, because of NAT. It counts only where this leader has had answers before. */
+/* Silence alone proves nothing, because of NAT. It counts only where a leader has had answers before. */
 static bool silence_judge(const struct judgement *j) {
     const struct site_findings *f = &j->site->findings;
     if (f->dns != SITE_DNS(UNKNOWN) || f->failed_lookups < SITE_FAILED_CHECKS || !j->circumstances->proxy_serves)
@@ -290,14 +304,31 @@ static bool silence_judge(const struct judgement *j) {
     return true;
 }
 
+static bool address_judge(const struct judgement *j) {
+    const struct site_findings *f = &j->site->findings;
+    if (f->silent_checks < SITE_FAILED_CHECKS) return false;
+    problem_set(j, "SITE_DNS_CHANGED", false);
+    SAY(j->verdict->text, NAME " also points to %s, where no proxy answers", j->site->name, f->silent);
+    SAY(j->verdict->next, "remove that DNS record, or check which hosts have the proxy with conclave proxy status");
+    return true;
+}
+
+/* A rule such as HostRegexp may use a supplied certificate without naming it. */
+static void unnamed_judge(const struct judgement *j, const struct certificate *record) {
+    if (record && record->source == CERTIFICATE_SUPPLIED && !record->retired)
+        (void)(expiry_judge(j, CERTIFICATE_EXPIRED) || expiry_judge(j, CERTIFICATE_EXPIRING));
+    if (!name_is_wildcard(j->site->name))
+        SAY(j->verdict->note, "no rule has this name; if nothing uses it, remove it with conclave site rm-cert");
+}
+
 static void unused_judge(const struct judgement *j) {
     const struct certificate *record = state_certificate(j->circumstances->state, j->site->name);
     if (!j->is_managed)
         SAY(j->verdict->note, "only the proxy on every host serves it: run conclave proxy up --every-host");
     else if (record && record->source == CERTIFICATE_WILDCARD)
         (void)(expiry_judge(j, CERTIFICATE_EXPIRED) || missing_judge(j) || expiry_judge(j, CERTIFICATE_EXPIRING));
-    else if (!name_is_wildcard(j->site->name))
-        SAY(j->verdict->note, "no rule has this name");
+    else
+        unnamed_judge(j, record);
 }
 
 void site_judge(const struct site_entry *site, const struct site_circumstances *c, struct site_verdict *ret) {
@@ -308,7 +339,8 @@ void site_judge(const struct site_entry *site, const struct site_circumstances *
     else
         (void)(expiry_judge(&j, CERTIFICATE_EXPIRED) || missing_judge(&j) || delivery_judge(&j) ||
                rejection_judge(&j) || response_judge(&j) || expiry_judge(&j, CERTIFICATE_EXPIRING) || route_judge(&j) ||
-               chain_judge(&j) || dns_judge(&j) || silence_judge(&j) || service_judge(&j));
+               chain_judge(&j) || dns_judge(&j) || silence_judge(&j) || address_judge(&j) || relapse_judge(&j) ||
+               service_judge(&j));
     if (j.certificate.record && j.certificate.record->retired)
         SAY(ret->note, "its removed certificate is served until %s",
             site->defers_order ? "all names in it have new ones" : "a new one has been issued");

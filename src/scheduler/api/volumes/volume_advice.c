@@ -172,6 +172,8 @@ static void left_note(const struct request *w, struct volume_notes *ret) {
             NOTE("volume %.60s will become a cache, so a new copy may start on another machine without the existing "
                  "data",
                  mount->name);
+        else if (w->spec->proxy) /* Its conversion takes more updates than a rollback undoes. */
+            NOTE("the proxy no longer mounts volume %.60s; the data is retained", mount->name);
         else
             NOTE("the service no longer mounts volume %.60s; the data is retained, and conclave rollback restores the "
                  "mount",

@@ -23,6 +23,7 @@ struct planner {
     const struct state *state;
     struct aliases aliases;
     struct buf *out;
+    struct buf domains; /* the routes of tls.domains */
     size_t route_count;
     struct map team_routes; /* their number, by the hash of the team */
     const char *role_over_limit;
@@ -113,6 +114,27 @@ static void defect_write(const struct proxy_profile *profile, const struct proxy
     }
 }
 
+/* A rule such as HostRegexp names no site, so its certificates are listed in tls.domains. Only an administrator can list
+ * a name that the service's rules lack. */
+static void domains_add(struct planner *p, const struct proxy_object *router, Route route) {
+    char name[CERTIFICATE_NAME_MAX + 1], url[sizeof name + 16];
+    route.name = name;
+    route.url = url;
+    route.matches_check = false;
+    route.has_of_domains = route.of_domains = true;
+    for (const struct proxy_setting *s = router->settings; s && route.needs_certificate; s = s->next) {
+        for (struct proxy_span item = {0};
+             s->field->type == TYPE_DOMAIN && proxy_item_next(s->field, s->label.value, &item);) {
+            if (item.len >= sizeof name || memchr(item.at, '*', item.len)) continue;
+            for (size_t i = 0; i < item.len; i++)
+                name[i] = (char)tolower((unsigned char)item.at[i]);
+            name[item.len] = '\0';
+            (void)snprintf(url, sizeof url, *router->label.protocol == 'h' ? "https://%s/" : "tcp://%s", name);
+            if (route_admit(p, route.role)) route_append(&p->domains, &route);
+        }
+    }
+}
+
 static void on_router(void *ctx, const struct service *service, const struct proxy_object *router,
                       const struct router_reading *reading) {
     struct planner *p = ctx;
@@ -158,6 +180,7 @@ static void on_router(void *ctx, const struct service *service, const struct pro
         route_append(p->out, &route);
         has_site |= certificate_name_valid(route.name);
     }
+    domains_add(p, router, route);
     router_append(p, router, &route, has_site);
 }
 
@@ -169,11 +192,14 @@ void proxy_plan_write(struct json_writer *w, const struct question *q, const str
     if (!proxy) return;
     proxy_profile_read(state_version(view->state, proxy->version)->parsed, &p.aliases.profile);
     buf_init(&file, PROXY_FILE_BYTES_MAX);
+    buf_init(&p.domains, PROXY_FILE_BYTES_MAX);
     traefik_file_write(q, view, &(struct traefik_file){&p.aliases, on_router, &p}, &file);
     plan.role_over_limit = (char *)p.role_over_limit;
     plan.has_file = true;
     plan.file = (ProtobufCBinaryData){file.len, file.data};
-    if (file.failed || protobuf_print(&plan.base, w->out)) view_fail(w);
+    if (p.domains.len) (void)buf_append(w->out, p.domains.data, p.domains.len);
+    if (file.failed || p.domains.failed || protobuf_print(&plan.base, w->out)) view_fail(w);
+    buf_done(&p.domains);
     buf_done(&file);
     aliases_done(&p.aliases);
     map_done(&p.team_routes);
