@@ -182,6 +182,11 @@ void replica_snapshot_wanted(struct replica *r, uint64_t index) {
     snapshots_want(&r->snapshots, index);
 }
 
+int replica_purge(struct replica *r, uint64_t *ret_index, struct err *err) {
+    CHECK_MAGIC(r, REPLICA_MAGIC);
+    return scrubber_purge(&r->scrubber, ret_index, err);
+}
+
 void replica_scrub(struct replica *r) {
     CHECK_MAGIC(r, REPLICA_MAGIC);
     scrubber_request(&r->scrubber);

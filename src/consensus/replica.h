@@ -80,6 +80,10 @@ void replica_read(struct replica *replica, void (*cb)(void *ctx, int status), vo
 /* Has this node take a snapshot when it applies its next entry, unless it is writing one that includes `index`. */
 void replica_snapshot_wanted(struct replica *replica, uint64_t index);
 
+/* Removes the applied entries from the log's files (store_purge_step). Repeat the call while it returns ERR_BUSY; the
+ * call after any other result starts a new attempt. On success, the caller deletes the snapshots before *ret_index. */
+int replica_purge(struct replica *replica, uint64_t *ret_index, struct err *err);
+
 /* Starts a scrub pass at full speed (replica/scrubber.h). */
 void replica_scrub(struct replica *replica);
 void replica_scrub_status(const struct replica *replica, struct replica_scrub_status *ret);

@@ -121,11 +121,13 @@ static bool scrub_finds_damage(struct world *w) {
     return store_needs_repair(w->node.store);
 }
 
-static int repair(struct world *w) {
+/* Purges the store, or repairs it if `ret_index` is NULL. */
+static int attempt(struct world *w, uint64_t *ret_index) {
     const struct store_repair_ops ops = {on_snapshot, on_entry, on_repaired, w};
     for (unsigned i = 0; !is_down(w); i++) {
         assert_true(i < STEPS_MAX);
-        int rc = store_repair_step(w->node.store, &ops, NULL);
+        int rc = ret_index ? store_purge_step(w->node.store, &ops, ret_index, NULL)
+                           : store_repair_step(w->node.store, &ops, NULL);
         if (rc != ERR_BUSY) return rc;
         if (w->busy && !is_down(w) && rng_below(&w->rng, 12) == 0) vote(w);
         if (w->busy && !is_down(w) && rng_below(&w->rng, 3) == 0) append(w, 64);
@@ -134,6 +136,10 @@ static int repair(struct world *w) {
         disk_step(w);
     }
     return ERR_CLOSED;
+}
+
+static int repair(struct world *w) {
+    return attempt(w, NULL);
 }
 
 static void assert_nothing_forgotten(const struct world *w) {
@@ -289,6 +295,71 @@ static void an_error_at_any_step_of_a_repair_forgets_nothing(void **state) {
     (void)state;
     every_step_with(SIM_DISK_TEAR, 4);
     every_step_with(SIM_DISK_NOSPACE, 4);
+}
+
+static bool log_files_have_entry(const struct world *w, uint64_t index) {
+    static char names[FILES_MAX][DISK_NAME_MAX];
+    uint8_t entry[64];
+    node_entry_fill(w->log[index].id, entry, sizeof entry);
+    for (size_t i = sim_disk_names(w->node.disk, names, FILES_MAX); i-- > 0;) {
+        size_t size = 0;
+        const uint8_t *data = sim_disk_data(w->node.disk, names[i], &size);
+        if (strncmp(names[i], "snapshot-", 9) != 0 && size && memmem(data, size, entry, sizeof entry)) return true;
+    }
+    return false;
+}
+
+/* The master repeats the purge after a crash or an error, and then deletes the earlier snapshots. */
+static bool purge_with_fault(uint64_t seed, enum sim_disk_fault fault, uint64_t step) {
+    struct world *w = world_new(seed, SEGMENT);
+    uint64_t index = 0;
+    w->busy = seed / 2 % 2;
+    for (unsigned i = 0; i < 12; i++) { /* These snapshots leave spare segments. */
+        append(w, 64);
+        node_run(&w->node, 50);
+        w->applied = w->last - 1;
+        if (i % 5 == 4) (void)on_snapshot(w);
+    }
+    assert_true(log_files_have_entry(w, w->applied));
+    const uint64_t before = sim_disk_steps(w->node.disk);
+    sim_disk_fault_after(w->node.disk, step, fault);
+    const int rc = attempt(w, &index);
+    const bool struck = sim_disk_steps(w->node.disk) - before >= step;
+    sim_disk_fault_after(w->node.disk, 0, SIM_DISK_NONE);
+    if (is_down(w)) {
+        assert_survives_power_cut(w);
+        vote(w);
+    }
+    if (rc != 0) assert_int_equal(attempt(w, &index), 0);
+    assert_int_equal(index, w->applied);
+    for (;;) {
+        const char *name = file_with_prefix(w, "snapshot-", 0);
+        struct snapshot_id id;
+        assert_true(snapshot_name_parse(name, &id));
+        if (id.index == index) break;
+        sim_disk_delete(w->node.disk, name);
+    }
+    assert_int_equal(store_check_files(w->node.store, NULL), 0);
+    assert_survives_power_cut(w);
+    for (uint64_t i = 2; i <= index; i++)
+        assert_false(log_files_have_entry(w, i));
+    assert_log_continues(w);
+    world_free(w);
+    return struck;
+}
+
+static void a_purge_leaves_no_earlier_entry_and_forgets_no_later_one(void **state) {
+    const enum sim_disk_fault faults[] = {SIM_DISK_DIE, SIM_DISK_TEAR, SIM_DISK_NOSPACE};
+    uint64_t runs = 0;
+    (void)state;
+    for (unsigned i = 0; i < 3 * 4; i++) {
+        uint64_t step = 1;
+        while (purge_with_fault(i / 3, faults[i % 3], step))
+            step++;
+        assert_true(step > 15);
+        runs += step - 1;
+    }
+    print_message("%llu interrupted purges\n", (unsigned long long)runs);
 }
 
 static void a_repair_waits_for_disk_space(void **state) {
@@ -470,6 +541,7 @@ int main(void) {
         cmocka_unit_test(any_damage_to_any_file_is_repaired),
         cmocka_unit_test(a_crash_at_any_step_of_a_repair_forgets_nothing),
         cmocka_unit_test(an_error_at_any_step_of_a_repair_forgets_nothing),
+        cmocka_unit_test(a_purge_leaves_no_earlier_entry_and_forgets_no_later_one),
         cmocka_unit_test(a_repair_waits_for_disk_space),
         cmocka_unit_test(a_replacement_that_does_not_read_back_is_discarded),
         cmocka_unit_test(the_log_is_repaired_without_a_new_snapshot),

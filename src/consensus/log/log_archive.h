@@ -90,6 +90,14 @@ uint64_t log_archive_open(const char *data_dir, uint64_t log_last);
 int log_archive_keep(const char *data_dir, const uint8_t cluster_id[16], struct log_chunk *chunk,
                      const struct log_archive_bounds *bounds, uint64_t wall_ms, uint64_t *ret_bytes, struct err *err);
 
+/* Each atomically replaces a file of the archive with a changed version that has the same age. The caller syncs the
+ * directory. They may run at the same time as log_archive_keep, but not as each other. */
+int log_archive_replace_chunk(const char *data_dir, const uint8_t cluster_id[16], const struct archived_file *file,
+                              struct log_chunk *chunk, struct err *err);
+struct archive;
+int log_archive_replace_snapshot(const char *data_dir, const uint8_t cluster_id[16], const struct archived_file *file,
+                                 const struct archive *snapshot, struct err *err);
+
 /* Tells whether the archive should keep the snapshot of entry `index`. This function and the next need sorted files. */
 bool log_archive_snapshot_due(const struct archived_files *files, uint64_t index,
                               const struct log_archive_bounds *bounds, uint64_t wall_ms);

@@ -13,6 +13,7 @@
 #include "consensus/log/log_archive.h"
 
 #define TEMPORARY   DISK_TEMP_PREFIX "entries"
+#define REPLACEMENT DISK_TEMP_PREFIX "replacement"
 #define WRITE_BYTES (256u << 10) /* at a time, so that a write of the log never waits behind a whole chunk */
 #define SIZE_PARTS  4            /* a snapshot is kept for each such part of the size: 1 GiB by default */
 #define TIME_PARTS  7            /* and of the time: a day by default */
@@ -126,6 +127,39 @@ static int chunk_write(const char *data_dir, const struct log_chunk *chunk, size
     }
     (void)close(fd);
     return rc;
+}
+
+/* The retention goes by the modification time. `rc` is the result of writing the replacement. */
+static int replacement_commit(const char *data_dir, const struct archived_file *file, int rc, struct err *err) {
+    const struct timespec time = {(time_t)(file->wall_ms / 1000), (long)(file->wall_ms % 1000) * 1000000};
+    char temporary[PATH_MAX], path[PATH_MAX];
+    (void)log_archive_path(data_dir, REPLACEMENT, temporary);
+    if (rc == 0 && (utimensat(AT_FDCWD, temporary, (struct timespec[]){time, time}, 0) != 0 ||
+                    rename(temporary, log_archive_path(data_dir, file->name, path)) != 0))
+        rc = err_sys(err, errno, "replace %.150s", file->name);
+    if (rc) (void)unlink(temporary);
+    return rc;
+}
+
+int log_archive_replace_chunk(const char *data_dir, const uint8_t cluster_id[16], const struct archived_file *file,
+                              struct log_chunk *chunk, struct err *err) {
+    char path[PATH_MAX];
+    const size_t size = log_chunk_seal(chunk, cluster_id);
+    int fd = open(log_archive_path(data_dir, REPLACEMENT, path), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0) return err_sys(err, errno, "create %.150s", path);
+    int rc = bytes_write(fd, chunk->data, size) ? 0 : err_sys(err, errno, "write %.150s", path);
+    (void)close(fd);
+    return replacement_commit(data_dir, file, rc, err);
+}
+
+int log_archive_replace_snapshot(const char *data_dir, const uint8_t cluster_id[16], const struct archived_file *file,
+                                 const struct archive *snapshot, struct err *err) {
+    char path[PATH_MAX];
+    uint64_t bytes;
+    int rc = file_delete(data_dir, REPLACEMENT, err);
+    if (rc == 0)
+        rc = archive_file_write(log_archive_path(data_dir, REPLACEMENT, path), cluster_id, snapshot, &bytes, err);
+    return replacement_commit(data_dir, file, rc, err);
 }
 
 /* Keeps the newest snapshot as a hard link, which copies no data. The store deletes its own link as usual. */

@@ -22,7 +22,7 @@ struct store_put {
     bool bits;    /* the state comes through store_snapshot_feed */
     bool ended;   /* and its end has come */
     bool given_up;
-    bool repairs; /* the store is damaged, so the file is read back before any other is removed */
+    bool repairs; /* a repair or a purge needs it, so the file is read back before any other is removed */
     bool last;    /* the job writes the end */
     struct disk_job job;
     unsigned trailing; /* 0: an install */
@@ -144,6 +144,12 @@ struct store_repair {
     struct err failure; /* of the current attempt */
 };
 
+struct store_purge {
+    enum { PURGE_IDLE, PURGE_SNAPSHOT, PURGE_LOG } phase;
+    uint64_t snapshots_written; /* the store's count when the attempt began */
+    uint64_t index;             /* of the snapshot that the new log follows */
+};
+
 struct store {
     struct store_config config;
     struct identity identity;
@@ -170,6 +176,7 @@ struct store {
     struct store_proof proof;
     struct store_scrub scrub;
     struct store_repair repair;
+    struct store_purge purge;
     uint64_t snapshots_written;
     uint64_t verified_index; /* of the newest snapshot, if it was read from the device and found intact */
 

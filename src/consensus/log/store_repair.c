@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Repairs the damage that a scrub pass has found. store_scrub.h describes the steps. */
+ * Repairs the damage that a scrub pass has found, and purges the past. store_scrub.h describes the steps. */
 #include <stdio.h>
 #include <string.h>
 
@@ -95,7 +95,7 @@ static int attempt_end(struct store *s, const struct store_repair_ops *ops, stru
 
 int store_repair_step(struct store *s, const struct store_repair_ops *ops, struct err *err) {
     struct store_repair *repair = &s->repair;
-    CHECK(s->loaded && !s->scrub.active);
+    CHECK(s->loaded && !s->scrub.active && s->purge.phase == PURGE_IDLE);
     /* While a snapshot is being installed, the log in memory is not the log on the disk. */
     if (s->closing || s->dead || s->put.busy || wal_replacing_files(s->wal)) return ERR_BUSY;
     switch (repair->phase) {
@@ -114,4 +114,59 @@ int store_repair_step(struct store *s, const struct store_repair_ops *ops, struc
         break;
     }
     return attempt_end(s, ops, err);
+}
+
+/* ---- purging ---- */
+
+/* The purge gives up the preallocated segments, so there must be room for a new one, also if others use the disk. */
+static int purge_begin(struct store *s, const struct store_repair_ops *ops, struct err *err) {
+    struct store_space space;
+    if (store_needs_repair(s)) return err_set(err, ERR_CORRUPT, "damaged files must be repaired first");
+    int rc = store_space(s, &space, err);
+    if (rc) return rc;
+    if (space.free_bytes < s->snapshot_bytes + space.segment_bytes)
+        return err_set(err, ERR_LIMIT, "not enough disk space for a new snapshot and log: free up disk space");
+    s->purge = (struct store_purge){.phase = PURGE_SNAPSHOT, .snapshots_written = s->snapshots_written};
+    (void)err_set(&s->repair.failure, ERR_IO, "no verified snapshot is available");
+    if (ops->snapshot(ops->ctx)) return ERR_BUSY;
+    return err_set(err, ERR_NO_QUORUM, "a new snapshot must wait until the log is committed");
+}
+
+static int purge_rewrite(struct store *s, struct store_repair_ops ops, struct err *err) {
+    const struct snapshot_id base = s->snapshots[0];
+    if (s->snapshots_written == s->purge.snapshots_written || base.index != s->verified_index ||
+        store_snapshot_marked(s, &base))
+        return err_set(err, ERR_IO, "%s", s->repair.failure.text);
+    CHECK(!ops.entry(ops.ctx, wal_last(s->wal) + 1));
+    int rc = wal_purge(s->wal, base.index, base.term, record_at, &ops, err);
+    if (rc) return rc;
+    s->purge.phase = PURGE_LOG;
+    s->purge.index = base.index;
+    return ERR_BUSY;
+}
+
+/* A follower may still be receiving an earlier snapshot. */
+static int purge_end(struct store *s, struct err *err) {
+    const struct err *failure = wal_rewrite_error(s->wal);
+    struct snapshot_id in_use[STORE_SOURCES_MAX];
+    if (failure->code) return err_set(err, ERR_IO, "%s", failure->text);
+    if (s->n_snapshots > 1 && s->snapshots[1].index < s->purge.index) s->n_snapshots = 1;
+    for (size_t i = store_snapshots_in_use(s, in_use); i-- > 0;)
+        if (in_use[i].index < s->purge.index) return ERR_BUSY;
+    return 0;
+}
+
+int store_purge_step(struct store *s, const struct store_repair_ops *ops, uint64_t *ret_index, struct err *err) {
+    CHECK(s->loaded && !s->scrub.active && s->repair.phase == REPAIR_IDLE);
+    if (s->closing || s->dead || s->put.busy || wal_replacing_files(s->wal)) return ERR_BUSY;
+    int rc;
+    if (s->purge.phase == PURGE_IDLE)
+        rc = purge_begin(s, ops, err);
+    else if (s->purge.phase == PURGE_SNAPSHOT)
+        rc = purge_rewrite(s, *ops, err);
+    else
+        rc = purge_end(s, err);
+    if (rc != ERR_BUSY) s->purge.phase = PURGE_IDLE;
+    *ret_index = s->purge.index;
+    return rc;
 }

@@ -51,4 +51,10 @@ bool store_needs_repair(const struct store *s);
  * any other result, the next call starts a new attempt. */
 int store_repair_step(struct store *s, const struct store_repair_ops *ops, struct err *err);
 
+/* Removes the past from an intact store, with the steps of a repair: it writes and verifies a snapshot, and replaces
+ * the log with the entries after it. The results are as for store_repair_step, and the two never overlap.
+ *
+ * After a success, the store no longer uses any snapshot before *ret_index, and the caller deletes those files. */
+int store_purge_step(struct store *s, const struct store_repair_ops *ops, uint64_t *ret_index, struct err *err);
+
 #endif

@@ -179,7 +179,7 @@ static void put_start(struct store *s, void (*work)(void *data), void (*done)(vo
     struct store_put *p = &s->put;
     memcpy(p->damaged, s->damaged, sizeof p->damaged);
     p->n_damaged = s->n_damaged;
-    p->repairs = p->bits && store_needs_repair(s);
+    p->repairs = p->bits && (store_needs_repair(s) || s->purge.phase != PURGE_IDLE);
     p->n_in_use = store_snapshots_in_use(s, p->in_use);
     p->running = true;
     p->job = (struct disk_job){.work = work, .done = done, .data = s};

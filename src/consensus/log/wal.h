@@ -105,9 +105,11 @@ typedef struct wal_record (*wal_entry_cb)(void *ctx, uint64_t index);
 /* Atomically replaces all segments with one that holds the entries after `index`, whose term is `term`. A verified
  * snapshot must cover the earlier entries. `entry` supplies each entry up to wal_last before the call returns. */
 int wal_rewrite(struct wal *w, uint64_t index, uint64_t term, wal_entry_cb entry, void *ctx, struct err *err);
+/* The same, but it also deletes the old segments and the spares, so that no file keeps an earlier entry. */
+int wal_purge(struct wal *w, uint64_t index, uint64_t term, wal_entry_cb entry, void *ctx, struct err *err);
 /* Returns true until a rewrite has ended, and all files that have left the log are gone. */
 bool wal_replacing_files(const struct wal *w);
-/* Returns why the last rewrite failed, in which case the old segments remain in use. */
+/* Returns why the last rewrite failed (code 0: it did not), in which case the old segments remain in use. */
 const struct err *wal_rewrite_error(const struct wal *w);
 
 struct wal_stats {

@@ -71,6 +71,7 @@ struct wal_rewrite {
     struct wal_group_header *groups; /* the last one is a seal */
     size_t n_groups;
     uint64_t end; /* offset after the last group */
+    bool purges;  /* no old file is kept as a spare */
     enum file_repair_result result;
     struct err err;
 };

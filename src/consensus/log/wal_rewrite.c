@@ -8,7 +8,9 @@
  *  - After the rename, a start ignores all earlier segments. The pool recycles them like compacted ones.
  *
  * The base segment skips the sequence number of the prepared file. A release that does not know base segments finds
- * a gap, and refuses to start, until the old files are gone. From then on, it finds an ordinary compacted log. */
+ * a gap, and refuses to start, until the old files are gone. From then on, it finds an ordinary compacted log.
+ *
+ * A purge is the same rewrite of an intact log. It deletes the old files instead of recycling them. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -79,11 +81,13 @@ static void groups_fill(struct wal *w, wal_entry_cb entry, void *ctx) {
     }
 }
 
-int wal_rewrite(struct wal *w, uint64_t index, uint64_t term, wal_entry_cb entry, void *ctx, struct err *err) {
+static int rewrite_begin(struct wal *w, uint64_t index, uint64_t term, bool purges, wal_entry_cb entry, void *ctx,
+                         struct err *err) {
     struct wal_rewrite *r = &w->rewrite;
     CHECK(!r->image && !w->stopped && index < w->next);
     *r = (struct wal_rewrite){
-        .header = {.node_id = w->config.node_id, .first_index = index + 1, .prev_term = term, .base = true}};
+        .header = {.node_id = w->config.node_id, .first_index = index + 1, .prev_term = term, .base = true},
+        .purges = purges};
     memcpy(r->header.cluster_id, w->config.cluster_id, sizeof r->header.cluster_id);
     groups_fill(w, entry, ctx);
     r->header.bytes = r->end + room_bytes(w);
@@ -103,6 +107,14 @@ int wal_rewrite(struct wal *w, uint64_t index, uint64_t term, wal_entry_cb entry
     return 0;
 }
 
+int wal_rewrite(struct wal *w, uint64_t index, uint64_t term, wal_entry_cb entry, void *ctx, struct err *err) {
+    return rewrite_begin(w, index, term, false, entry, ctx, err);
+}
+
+int wal_purge(struct wal *w, uint64_t index, uint64_t term, wal_entry_cb entry, void *ctx, struct err *err) {
+    return rewrite_begin(w, index, term, true, entry, ctx, err);
+}
+
 void wal_rewrite_free(struct wal *w) {
     free(w->rewrite.image);
     free(w->rewrite.groups);
@@ -111,6 +123,16 @@ void wal_rewrite_free(struct wal *w) {
 }
 
 /* ---- writing it ---- */
+
+/* The pool syncs the directory when it has removed the old segments. */
+static void spares_remove(struct wal *w) {
+    struct wal_pool *p = &w->pool;
+    char name[DISK_NAME_MAX];
+    for (; p->n_spares > 0; p->n_spares--) {
+        wal_spare_name(p->spares[p->n_spares - 1], name);
+        if (disk_remove(w->config.disk, name, &w->rewrite.err) != 0) return;
+    }
+}
 
 /* Group numbers continue those of the old segments, because the vote file records the last one that it has seen. */
 static void rewrite_work(void *data) {
@@ -129,6 +151,9 @@ static void rewrite_work(void *data) {
     }
     wal_segment_name(r->header.seq, name);
     r->result = file_repair_write(w->config.disk, name, r->image, r->header.bytes, &r->err);
+    if (r->result != FILE_REPAIR_DONE) return;
+    r->err.code = 0;
+    if (r->purges) spares_remove(w);
 }
 
 /* Continues the log in the base segment. No earlier file has a live entry now, so the pool takes them all. */
@@ -146,6 +171,8 @@ static void base_adopt(struct wal *w) {
                                                      .bytes = w->next_ready ? w->config.segment_bytes : 0,
                                                      .bare = w->next_bare,
                                                      .damaged = w->next_damaged};
+    for (size_t i = 0; r->purges && i < w->n_segments; i++)
+        segments[i].bare = true; /* The pool keeps no bare segment as a spare. */
     segments[w->n_segments++] = (struct wal_segment){.seq = h->seq,
                                                      .bytes = h->bytes,
                                                      .nonce = h->nonce,
@@ -164,6 +191,7 @@ static void base_adopt(struct wal *w) {
 static void rewrite_done(void *data) {
     struct wal *w = data;
     w->pool.busy = false;
+    w->n_spares = w->pool.n_spares;
     if (w->rewrite.result == FILE_REPAIR_DONE) base_adopt(w);
     wal_rewrite_free(w);
     if (w->stopped && w->config.idle && wal_idle(w)) {

@@ -69,7 +69,7 @@ static void pass_step(struct scrubber *s, uint64_t now_ms) {
     bool more = store_scrub_step(store), damaged = store_needs_repair(store);
     store_scrub_stats(store, &stats);
     if (damaged && s->damaged_ms == 0) s->damaged_ms = now_ms;
-    if (!damaged && !s->requested && !s->serves_request && !s->suspects_damage)
+    if (!damaged && !s->requested && !s->serves_request && !s->suspects_damage && !s->purge.requested)
         s->next_step_ms = now_ms + file_check_pause_ms(stats.read_bytes - s->paced_bytes, stats.pass_bytes,
                                                        s->local->config.scrub_interval_ms);
     s->paced_bytes = stats.read_bytes;
@@ -114,8 +114,34 @@ static void repair_step(struct scrubber *s, uint64_t now_ms) {
     s->state = SCRUBBER_IDLE;
 }
 
+/* ---- purges ---- */
+
+int scrubber_purge(struct scrubber *s, uint64_t *ret_index, struct err *err) {
+    if (s->local->hold) return err_set(err, ERR_CLOSED, "the master is on hold");
+    if (!s->purge.finished) {
+        s->purge.requested = true;
+        if (s->obstacle.code != 0) return err_set(err, ERR_IO, "%s", s->obstacle.text);
+        s->next_step_ms = 0;
+        return ERR_BUSY;
+    }
+    s->purge.finished = false;
+    *ret_index = s->purge.index;
+    return s->purge.failure.code ? err_set(err, s->purge.failure.code, "%s", s->purge.failure.text) : 0;
+}
+
+static void purge_step(struct scrubber *s) {
+    const struct store_repair_ops ops = {on_snapshot, on_entry, on_repaired, s->local};
+    int rc = store_purge_step(s->local->store, &ops, &s->purge.index, &s->purge.failure);
+    if (rc == ERR_BUSY) return;
+    s->purge.failure.code = rc;
+    s->purge.requested = false;
+    s->purge.finished = true;
+    s->state = SCRUBBER_IDLE;
+}
+
 void scrubber_tick(struct scrubber *s, uint64_t now_ms) {
     if (!local_runs(s->local) || !s->local->store || guard_dead(s->local->guard) || now_ms < s->next_step_ms) return;
+    if (s->state == SCRUBBER_IDLE && s->purge.requested) s->state = SCRUBBER_PURGING;
     if (s->state == SCRUBBER_IDLE) pass_begin_if_due(s, now_ms);
     if (s->state == SCRUBBER_IDLE) {
         if (s->damaged_ms == 0 || now_ms < s->next_repair_ms) return;
@@ -127,6 +153,8 @@ void scrubber_tick(struct scrubber *s, uint64_t now_ms) {
         s->next_step_ms = now_ms + RETRY_MS;
     else if (s->state == SCRUBBER_READING)
         pass_step(s, now_ms);
+    else if (s->state == SCRUBBER_PURGING)
+        purge_step(s);
     else
         repair_step(s, now_ms);
 }
