@@ -36,6 +36,7 @@ struct replica_witnesses {
     /* The agent on which a secondary has failed, and until when the volume's group must not send it back there. */
     uint32_t avoided_agent;
     uint64_t avoided_until_ms;
+    uint64_t drained_until_ms; /* until which a drained secondary stays while the volume's service starts; 0: not set */
 };
 
 struct mount_groups;

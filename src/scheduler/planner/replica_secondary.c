@@ -11,6 +11,7 @@
 #define CANDIDATES_MAX 256   /* machines that one search judges */
 #define FAILING_MS     60000 /* A secondary that has no disk for so long is replaced. */
 #define RECONNECT_MS   10000
+#define START_MS       15000 /* for a service to start after a switch */
 #define AVOID_MS       3600000
 
 #define TOGETHER "volumes that are mounted together must be on the same machine"
@@ -82,12 +83,34 @@ static bool is_given_up(const struct volume_status *vs) {
     return uuid_is_set(vs->v->secondary) && (!vs->secondary.agent || agent_given_up(vs->secondary.agent));
 }
 
+static bool has_starting_copy(const struct volume_status *vs) {
+    for (const struct claim *claim = NULL; (claim = volume_claim_after(vs->v, claim));) {
+        const struct slot *slot = claim->slot ? state_slot(vs->state, claim->slot) : NULL;
+        const struct service *service = slot ? state_service(vs->state, slot->service) : NULL;
+        if (service && !service->job && !service->stopped && !slot_endpoint(vs->state, slot)) return true;
+    }
+    return false;
+}
+
+/* A drain switches the volume first, and then replaces the old primary. That replacement suspends writes and begins a
+ * full sync, so it would prolong the start of the service. */
+static bool drain_awaits_start(const struct volume_status *vs) {
+    struct replica_witnesses *w = vs->scene->witnesses_of(vs->scene->ctx, vs->v);
+    if (!vs->secondary.agent->move_volumes || !vs->v->secondary_current) {
+        w->drained_until_ms = 0;
+        return false;
+    }
+    if (!w->drained_until_ms) w->drained_until_ms = vs->scene->cluster_ms + START_MS;
+    return vs->scene->cluster_ms < w->drained_until_ms && has_starting_copy(vs);
+}
+
 /* Returns why another secondary is needed, or NULL. */
 static const char *replacement_cause(const struct volume_status *vs) {
     const struct side_status *s = &vs->secondary;
     uint64_t stale_ms = vs->v->secondary_current ? 0 : vs->scene->cluster_ms - vs->v->stale_ms;
     if (!uuid_is_set(vs->v->secondary)) return "the volume had no secondary";
     if (is_given_up(vs)) return "the previous secondary's machine was marked as gone";
+    if (drain_awaits_start(vs)) return NULL;
     if (s->agent->move_volumes) return "the previous secondary's machine is drained";
     if (s->any && s->any->disk == DISK_DISKLESS && *s->any->error && stale_ms >= FAILING_MS)
         return "the previous secondary's disk is failing";

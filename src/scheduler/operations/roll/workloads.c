@@ -241,6 +241,28 @@ static struct evacuation task_evacuation(const struct roll *r, const struct task
                                .is_patient = true};
 }
 
+/* Returns a service that has not come back from the switch of its volume. The old primary is then the only host on
+ * which it is known to work, and the loss of that replica would also suspend the writes of its start. */
+static const struct service *switching_service_find(const struct roll *r) {
+    for (size_t i = 0; i < r->progress->n_watched; i++) {
+        const Conclave__Roll__Watched *w = r->progress->watched[i];
+        const struct service *service = state_service(r->state, w->service);
+        if (!service || service->stopped || service->version != w->version || may_go_down(r, service)) continue;
+        uint32_t ready = 0;
+        bool is_switching = false;
+        for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));) {
+            const struct volume *volume = slot_home(r->state, slot).volume;
+            const struct agent *old = volume && volume_replicated(volume) ? volume_secondary(r->state, volume) : NULL;
+            if (slot_endpoint(r->state, slot))
+                ready++;
+            else if (old && agent_set_has(held_agents(r), old->number))
+                is_switching = true;
+        }
+        if (is_switching && ready < w->ready) return service;
+    }
+    return NULL;
+}
+
 struct evacuation workloads_evacuation(const struct roll *r) {
     struct evacuation found = {0};
     struct bits stuck = {0};
@@ -259,6 +281,11 @@ struct evacuation workloads_evacuation(const struct roll *r) {
             found = (struct evacuation){builder_text(r->scratch, "volume %s is being moved", v->name),
                                         .is_patient = !volume_replicated(v)};
     }
+    const struct service *switching = found.obstacle ? NULL : switching_service_find(r);
+    if (switching)
+        found.obstacle =
+            builder_text(r->scratch, "%s is starting on the new primary of its volume; see conclave why %s",
+                         switching->name, switching->name);
     return found;
 }
 
