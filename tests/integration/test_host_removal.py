@@ -12,6 +12,7 @@ import urllib.request
 import pytest
 from backup_targets import Directory, fast_restic
 from cluster import Node
+from framework import Framework
 from marks import needs_root
 from testbed import ANY, Testbed, isolate, until
 
@@ -279,3 +280,45 @@ def test_batches_finish_and_images_and_scheduled_snapshots_move(where):
         bed.cli("batch", "wait", 1)
         assert scheduled().items() >= dict.fromkeys(snapshots, "a1").items()
         assert [row["machines"] for row in bed.json("image", "ls")] == [["a1"]]
+
+
+def test_a_host_path_and_a_frameworks_task_are_lost_only_after_a_confirmation(where):
+    run_dir = where / "open-run"
+    with Testbed(where / "open", 1, 2, images=True, master_flags=("--run-dir", str(run_dir))) as bed:
+        as_root = {"CONCLAVE_SOCKET": str(next(run_dir.glob("*.sock")))}
+        bed.cli("agent", "drain", "a1")
+        (files := bed.where / "files").mkdir()
+        db = {"image": bed.image, "command": "sleep 999", "stop_signal": "SIGKILL", "volumes": [f"{files}:/data"]}
+        bed.up("files", {"services": {"db": db | {"x-host": True, "x-drain": "0s"}}})
+        bed.shell("files-db", "echo saved >/data/row")
+        with Framework(bed.masters[0].host, "spark", user="root") as framework:
+            framework.run("executor")
+            bed.cli("agent", "undrain", "a1")
+            question = bed.text("host", "remove", "a2", status=1, **as_root)
+            assert f"the files in host path {files}" in question and "the running tasks of spark" in question
+            assert not agent_row(bed, "a2").get("drained")
+
+            report = bed.must("host", "remove", "a2", "--yes", **as_root)
+            assert "a2 was removed, but services wait for its volumes" in report
+            framework.update("executor", "TASK_KILLED", "TASK_LOST", "TASK_GONE_BY_OPERATOR")
+        # The service must not start on an empty directory of another machine.
+        assert not bed.copies("files-db") and (files / "row").read_text() == "saved\n"
+        assert str(files) in bed.text("why", "files-db", status=ANY)
+
+
+def test_a_failed_restore_halts_the_removal_until_it_is_resumed(where):
+    with hosts(where, 1, 2) as bed:
+        bed.cli("agent", "drain", "a1")
+        database(bed)
+        bed.cli("agent", "undrain", "a1")
+        target = Directory(bed.where / "storage")
+        bed.cli("backup", "setup", target.url, "--no-run")
+        bed.cli("backup", "run")
+        kill(bed.agents[1])
+        target.stop()
+        until("the loss", lambda: "pass --restore" in bed.text("host", "remove", "a2", "--plan", status=ANY))
+        assert "restore of volume db has failed" in bed.text("host", "remove", "a2", "--restore", "--yes", status=2)
+        assert "OPERATION_HALTED" in bed.text("status", "--json", status=ANY)
+        target.start()
+        assert "a2 was removed\n" in bed.must("operation", "resume")
+        assert bed.shell("db", "cat /data/row").stdout == "saved\n"

@@ -33,6 +33,12 @@ class AgentHost(Host):
         super().await_boot()
         self.start_agent()
 
+    def reinstall(self) -> None:
+        """Boots with an empty disk, so that the host joins as a new agent."""
+        self.power_off()
+        self._disk_format(self._disk.stat().st_size >> 20, "-F")
+        self.boot()
+
     def install(self, program: str) -> None:
         """The agent runs this program from its next start."""
         self._agent[0] = program
