@@ -13,7 +13,7 @@ bool op_caller_check(const struct call *call) {
     if (state_access_on(call->lead->state) || call->request->local || *call->principal) return true;
     call_reply_text(call, 403,
                     "This cluster has no users, so only the admin socket can control operations: run the command as "
-                    "root on a master, or add a user");
+                    "root on a master (without TLS, on the leader), or add a user");
     return false;
 }
 
