@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "backup/cluster_repository.h"
+#include "backup/discard.h"
 #include "backup/role_repository.h"
 #include "base/array.h"
 #include "wire/names.h"
@@ -27,6 +28,7 @@ static const struct operation operations[] = {
     [OPERATION(UPLOAD)] = {role_repository_upload, "write to", true},
     [OPERATION(DOWNLOAD)] = {role_repository_download, "restore from", true},
     [OPERATION(MAINTAIN)] = {role_repository_maintain, "prune or check", true},
+    [OPERATION(DISCARD)] = {repository_discard, "delete", true},
 };
 
 /* Returns NULL if the repository does not fit the operation. MAINTAIN would empty the cluster repository. */
@@ -35,6 +37,8 @@ static const struct operation *operation_find(const Conclave__Backup__Request *r
     if ((size_t)request->operation >= ARRAY_SIZE(operations) || !repository || !repository->url) return NULL;
     const struct operation *operation = &operations[request->operation];
     if (request->operation == OPERATION(PROBE)) return operation;
+    if (request->operation == OPERATION(DISCARD))
+        return !repository->role || role_valid(repository->role) ? operation : NULL;
     if (!operation->run || !repository->password || !*repository->password) return NULL;
     if (operation->has_role) return repository->role && role_valid(repository->role) ? operation : NULL;
     return repository->role ? NULL : operation;

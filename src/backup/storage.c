@@ -3,6 +3,8 @@
 
 #include <curl/curl.h>
 #include <dirent.h>
+#include <errno.h>
+#include <ftw.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -12,15 +14,29 @@
 #include "base/check.h"
 #include "base/clock.h"
 
-#define LISTING_MAX (16u << 20)
-#define TIMEOUT_MS  20000
+#define LISTING_MAX      (16u << 20)
+#define TIMEOUT_MS       20000
+#define DATA_LISTING_MAX (256u << 20)
+#define SFTP_DELETE_MS   3600000 /* the next attempt continues */
+#define WALK_FDS         16
 
-void storage_ids_parse(const char *listing, const char *prefix, struct storage_ids *ids) {
-    for (const char *at = listing; ids->count < STORAGE_IDS_MAX && (at = strstr(at, prefix));) {
+/* Returns the next ID in a listing, without a terminator, or NULL. */
+static const char *id_next(const char *at, const char *prefix) {
+    while ((at = strstr(at, prefix))) {
         at += strlen(prefix);
         if (strspn(at, "0123456789abcdef") == BACKUP_SNAPSHOT_DIGITS && strchr("\"< \r\n", at[BACKUP_SNAPSHOT_DIGITS]))
-            (void)snprintf(ids->items[ids->count++], sizeof *ids->items, "%.*s", BACKUP_SNAPSHOT_DIGITS, at);
+            return at;
     }
+    return NULL;
+}
+
+void storage_ids_parse(const char *listing, const char *prefix, struct storage_ids *ids) {
+    for (const char *at = listing; ids->count < STORAGE_IDS_MAX && (at = id_next(at, prefix));)
+        (void)snprintf(ids->items[ids->count++], sizeof *ids->items, "%.*s", BACKUP_SNAPSHOT_DIGITS, at);
+}
+
+static const char *id_prefix(const struct restic *r) {
+    return r->url.backend == BACKUP_REST ? "\"" : "/";
 }
 
 static char *path_of(struct restic *r, const char *root, const char *relative) {
@@ -57,13 +73,17 @@ static bool on_sftp_tick(void *ctx, uint64_t bytes_read) {
 }
 
 /* A URL contains no quotes, spaces or wildcards (target.c). */
-static bool sftp_run(struct restic *r, const char *verb, const char *relative, struct buf *output) {
+static const char *sftp_path(struct restic *r, const char *relative) {
     const char *address = r->url.text + strlen("sftp:");
     const char *root = strchr(strchr(address, '@'), *address == '/' ? '/' : ':') + 1;
+    return restic_format(r, "%s%s", *root == '/' ? "" : "./", path_of(r, root, relative));
+}
+
+static bool sftp_batch(struct restic *r, const char *commands, uint64_t timeout_ms, struct buf *output) {
     char *batch = restic_format(r, "%s/sftp-batch", r->scratch.path), *argv[32] = {"sftp", "-b", batch};
     FILE *file = fopen(batch, "we");
     if (!file) return false;
-    (void)fprintf(file, "@cd %s%s\n@%s %s\n", *root == '/' ? "" : "./", path_of(r, root, ""), verb, relative);
+    (void)fputs(commands, file);
     if (fclose(file) != 0) return false;
 
     size_t count = 3;
@@ -72,7 +92,7 @@ static bool sftp_run(struct restic *r, const char *verb, const char *relative, s
         argv[count++] = strsep(&options, " ");
     }
     argv[count] = restic_format(r, "[%s]", r->url.host);
-    struct sftp_call call = {r, clock_mono_ms() + TIMEOUT_MS};
+    struct sftp_call call = {r, clock_mono_ms() + timeout_ms};
     const struct subprocess process = {.argv = argv,
                                        .env = (char *[]){NULL},
                                        .directory = r->scratch.path,
@@ -81,6 +101,10 @@ static bool sftp_run(struct restic *r, const char *verb, const char *relative, s
                                        .ctx = &call};
     int status = 0;
     return may_continue(r) && subprocess_run(&process, &status, &(struct err){0}) == 0 && status == 0;
+}
+
+static bool sftp_run(struct restic *r, const char *verb, const char *relative, struct buf *output) {
+    return sftp_batch(r, restic_format(r, "@cd %s\n@%s %s\n", sftp_path(r, ""), verb, relative), TIMEOUT_MS, output);
 }
 
 /* ---- S3 and REST ---- */
@@ -170,7 +194,7 @@ bool storage_list(struct restic *r, const char *directory, struct storage_ids *r
     buf_init(&output, LISTING_MAX);
     ret->count = 0;
     bool is_read = listing_read(r, restic_format(r, "%s/", directory), &output) && buf_append_byte(&output, 0) == 0;
-    if (is_read) storage_ids_parse((const char *)output.data, r->url.backend == BACKUP_REST ? "\"" : "/", ret);
+    if (is_read) storage_ids_parse((const char *)output.data, id_prefix(r), ret);
     buf_done(&output);
     return is_read;
 }
@@ -206,4 +230,119 @@ bool storage_denies_unlocking(struct restic *r) {
     }
     buf_done(&output);
     return is_denied;
+}
+
+/* ---- deleting a repository ---- */
+
+/* A missing directory is empty. The output is a string. */
+static bool optional_listing_read(struct restic *r, const char *directory, struct buf *output) {
+    const char *relative = restic_format(r, "%s/", directory);
+    bool is_read;
+    buf_clear(output);
+    if (r->url.backend == BACKUP_DIRECTORY) {
+        is_read = directory_list(path_of(r, r->url.text, relative), output) || errno == ENOENT;
+    } else if (r->url.backend == BACKUP_SFTP) {
+        is_read = sftp_batch(r, restic_format(r, "@-ls -1a %s\n", sftp_path(r, relative)), TIMEOUT_MS, output);
+    } else if (r->url.backend == BACKUP_S3) {
+        is_read = listing_read(r, relative, output);
+    } else {
+        const long status = http_request(r, "GET", path_of(r, http_root(r), relative), output);
+        is_read = status == 200 || status == 404;
+    }
+    return is_read && !r->arena->error && buf_append_byte(output, 0) == 0;
+}
+
+bool storage_count(struct restic *r, const char *directory, char *const *known, size_t known_count, size_t *ret) {
+    struct buf output;
+    buf_init(&output, LISTING_MAX);
+    const bool is_read = optional_listing_read(r, directory, &output);
+    *ret = 0;
+    for (const char *id = (const char *)output.data; is_read && (id = id_next(id, id_prefix(r)));) {
+        size_t i = 0;
+        while (i < known_count && strncmp(id, known[i], BACKUP_SNAPSHOT_DIGITS) != 0)
+            i++;
+        *ret += i == known_count;
+    }
+    buf_done(&output);
+    return is_read;
+}
+
+static int entry_remove(const char *path, const struct stat *status, int type, struct FTW *walk) {
+    (void)status;
+    (void)type;
+    (void)walk;
+    return remove(path);
+}
+
+static bool local_delete(struct restic *r, const char *name) {
+    const char *path = path_of(r, r->url.text, name);
+    if (!may_continue(r)) return false;
+    return nftw(path, entry_remove, WALK_FDS, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0 ||
+           (access(path, F_OK) != 0 && errno == ENOENT);
+}
+
+/* sftp ignores the errors of files that are already gone, so a listing checks the result. */
+static bool sftp_directory_delete(struct restic *r, const char *directory, struct buf *output) {
+    const char *path = sftp_path(r, directory);
+    buf_clear(output);
+    for (unsigned i = 0; !strcmp(directory, "data") && i < 256; i++)
+        (void)buf_printf(output, "@-rm %s/%02x/*\n@-rmdir %s/%02x\n", path, i, path, i);
+    (void)buf_printf(output, "@-rm %s/*\n@-rmdir %s\n", path, path);
+    return buf_append_byte(output, 0) == 0 && sftp_batch(r, (const char *)output->data, SFTP_DELETE_MS, NULL) &&
+           optional_listing_read(r, directory, output) && output->len == 1;
+}
+
+static bool http_delete(struct restic *r, const char *url) {
+    struct buf output;
+    buf_init(&output, LISTING_MAX);
+    const long status = http_request(r, "DELETE", url, &output);
+    buf_done(&output);
+    return status == 200 || status == 204 || status == 404;
+}
+
+/* S3 lists 1,000 files at a time. A listing that begins as the previous one did shows that nothing was deleted. */
+static bool http_directory_delete(struct restic *r, const char *directory, struct buf *output) {
+    const char *base = path_of(r, http_root(r), directory);
+    const bool has_levels = r->url.backend == BACKUP_S3 && !strcmp(directory, "data");
+    char previous[BACKUP_SNAPSHOT_DIGITS] = "", url[2048];
+    while (optional_listing_read(r, directory, output)) {
+        const char *id = id_next((const char *)output->data, id_prefix(r));
+        if (!id) return true;
+        if (!memcmp(previous, id, sizeof previous)) return false;
+        memcpy(previous, id, sizeof previous);
+        for (; id; id = id_next(id, id_prefix(r))) {
+            const int len = snprintf(url, sizeof url, "%s/%.*s%s%.*s", base, has_levels ? 2 : 0, id,
+                                     has_levels ? "/" : "", BACKUP_SNAPSHOT_DIGITS, id);
+            if (len >= (int)sizeof url || !http_delete(r, url)) return false;
+        }
+    }
+    return false;
+}
+
+static bool directory_delete(struct restic *r, const char *directory) {
+    struct buf output;
+    if (r->url.backend == BACKUP_DIRECTORY) return local_delete(r, directory);
+    buf_init(&output, DATA_LISTING_MAX);
+    const bool is_deleted = r->url.backend == BACKUP_SFTP ? sftp_directory_delete(r, directory, &output)
+                                                          : http_directory_delete(r, directory, &output);
+    buf_done(&output);
+    return is_deleted;
+}
+
+static bool config_delete(struct restic *r) {
+    if (r->url.backend == BACKUP_DIRECTORY) return local_delete(r, "config");
+    if (r->url.backend != BACKUP_SFTP) return http_delete(r, path_of(r, http_root(r), "config"));
+    return sftp_batch(r, restic_format(r, "@-rm %s\n", sftp_path(r, "config")), TIMEOUT_MS, NULL);
+}
+
+/* The snapshots go first, so that nobody restores a backup that has lost part of its data. */
+bool storage_delete(struct restic *r) {
+    static const char *const directories[] = {"snapshots", "index", "data", "locks"};
+    for (size_t i = 0; i < ARRAY_SIZE(directories); i++)
+        if (!directory_delete(r, directories[i])) return false;
+    if (!config_delete(r) || !directory_delete(r, "keys")) return false;
+    if (r->url.backend == BACKUP_DIRECTORY) (void)rmdir(path_of(r, r->url.text, ""));
+    if (r->url.backend == BACKUP_SFTP)
+        (void)sftp_batch(r, restic_format(r, "@-rmdir %s\n", sftp_path(r, "")), TIMEOUT_MS, NULL);
+    return true;
 }

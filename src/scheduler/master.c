@@ -28,6 +28,7 @@
 #include "scheduler/sites/sites.h"
 #include "scheduler/events/watch.h"
 #include "scheduler/node/chosen_timeout.h"
+#include "scheduler/node/eraser.h"
 #include "scheduler/node/exposure.h"
 #include "scheduler/frameworks/frameworks.h"
 #include "scheduler/frameworks/inverse_offers.h"
@@ -57,6 +58,7 @@ struct master {
     struct master_zones master_zones;
     struct chosen_timeout chosen_timeout;
     struct repair_reports repairs;
+    struct eraser *eraser;
     struct master_process process;
     struct api *api;
     struct pool *pool;              /* of parts.offers */
@@ -481,6 +483,7 @@ static bool tick_node(struct master *m, uint64_t now_ms) {
     repair_reports_tick(&m->lead, now_ms);
     archiver_tick(&p->archiver, now_ms);
     scrub_tick(p->scrub, now_ms);
+    if (!m->stopping) eraser_tick(m->eraser, now_ms);
     capacity_tick(&p->capacity, m->lead.state, CAPACITY_PIECE);
     freshness_tick(&p->freshness, &m->lead, now_ms);
     return false;
@@ -661,6 +664,7 @@ int master_open(const struct master_config *config, const struct master_process 
     m->lead.zones = &m->master_zones;
     m->lead.repairs = &m->repairs;
     p->scrub = scrub_new(p);
+    m->eraser = eraser_new(p);
     m->admitted = command_batch_new();
     queue_init(&m->prepared);
     p->net = net_open(loop);
@@ -729,6 +733,7 @@ void master_free(struct master *m) {
     state_free(m->lead.state);
     kept_snapshot_done(&m->parts.kept);
     scrub_free(m->parts.scrub);
+    eraser_free(m->eraser);
     archiver_done(&m->parts.archiver);
     event_ring_done(&m->parts.events);
     applied_done(&m->parts.applied);

@@ -7,7 +7,7 @@ import tempfile
 
 import pytest
 
-from backup_engine import KEY, VERSIONS, Engine
+from backup_engine import KEY, ROLE, VERSIONS, Engine
 from backup_targets import S3, Rest, Sftp
 from images import tool
 from marks import needs_root
@@ -98,3 +98,29 @@ def test_an_append_only_server_with_a_private_ca(where, version):
         assert not engine.run("MAINTAIN", unlock=True, keep=[snapshot], check_parts=1)["absent"]
         remove_config(target)
         assert "delete its unused file keys/" in engine.run("INIT", "CREDENTIALS")["error"]
+
+
+@pytest.mark.parametrize("server", [S3, Sftp, Rest])
+def test_the_repositories_of_an_earlier_key_are_deleted_without_it(where, version, server):
+    with server(where) as target:
+        engine = Engine(where, target, version)
+        engine.run("INIT")
+        backup = engine.write(1, engine.upload(b"rows"))
+        discard = {"operation": "DISCARD", "prune": True, "current_generation": "AAAA"}
+        assert "current repository is missing" in engine.run(failure="OTHER", keep=[backup], **discard)["error"]
+        engine.key = f"{KEY}-AAAA"
+        engine.run("INIT")
+        current = engine.upload(b"new rows")
+        assert "still uses it" in engine.run(failure="OTHER", **discard)["error"]
+
+        engine.key = KEY
+        assert "does not know" in engine.run(failure="OTHER", **discard)["error"]
+        assert not engine.run("DISCARD", current_generation="AAAA")["discarded"]
+        assert engine.run("LIST")["entries"]
+        for role in None, ROLE, ROLE:
+            assert engine.run(role=role, keep=[backup], **discard)["discarded"]
+        engine.run("PROBE", "MISSING")
+        assert engine.run("DISCARD", current_generation="AAAA")["discarded"]
+        assert server is S3 or all("AAAA." in name for name in target.files())
+        engine.key = f"{KEY}-AAAA"
+        assert engine.download(current).read_bytes() == b"new rows"

@@ -36,10 +36,11 @@ class Engine:
             cheap_repository.create(self.repository(role), password(KEY, role))
 
     def start(self, operation: str, lease_ms: int = 60_000, **fields) -> subprocess.Popen:
-        role = ROLE if operation in ("UPLOAD", "DOWNLOAD", "MAINTAIN") else None
+        role = fields.pop("role", ROLE if operation in ("UPLOAD", "DOWNLOAD", "MAINTAIN") else None)
         variables = [{"name": name, "value": value} for name, value in self.variables.items()]
         repository = {"url": self.url, "role": role, "credentials": {"variables": variables, **self.files},
-                      "password": None if operation == "PROBE" else password(self.key, role)}
+                      "generation": self.key[len(KEY) + 1:] or None,
+                      "password": None if operation in ("PROBE", "DISCARD") else password(self.key, role)}
         request = {"operation": operation, "repository": repository, "work_directory": self.work,
                    "cluster": CLUSTER, "incarnation": 1, **fields}
         file = self.where / "request.json"

@@ -4,7 +4,7 @@
 #include "backup_random.h"
 #include "batch_random.h"
 #include "certificate_random.h"
-#include "scheduler/state/backups/backups.h"
+#include "scheduler/state/backups/earlier_backups.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/keys/seal_keys.h"
 #include "scheduler/state/keys/sealed_walk.h"
@@ -37,7 +37,7 @@ static struct made random_activation(struct draw *draw, const struct state *stat
     size_t count = 0;
     for (struct sealed_place at = {0}; count < VALUES_MAX && sealed_value_next(state, &at, &values[count]); count++)
         ids[count] = (ProtobufCBinaryData){sizeof values->key_id, values[count].key_id};
-    target.url = (char *)"/a";
+    target.url = old && below(draw, 8) ? old->url : (char *)"/a";
     target.key_id = random_id(draw, state, SEAL_KEY_STAGED);
     target.sealed = (ProtobufCBinaryData){SECRET_SEAL_BYTES, sealed};
     target.generation = (char *)(below(draw, 2) ? "AAAA" : "BBBB");
@@ -68,6 +68,10 @@ struct made key_random(struct draw *draw, const struct state *state) {
                                                                           certificate_random, backup_random};
     if (state_config(state)->level < 6 || below(draw, 8)) return others[below(draw, 4)](draw, state);
     make_time(draw->cluster_ms, draw->cluster_ms);
+    const struct earlier_backups *earlier = earlier_backups_after(state, NULL);
+    if (below(draw, 8) == 0)
+        return MAKE(earlier_backups_end, .number = earlier ? earlier->number : 1,
+                    .error = below(draw, 4) ? (char *)"denied" : NULL);
     switch (below(draw, 6)) {
     case 0:
         return MAKE(key_stage, .key_id = random_id(draw, state, SEAL_KEY_UNLISTED));

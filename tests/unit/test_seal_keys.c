@@ -4,9 +4,9 @@
 
 #include "base/rng.h"
 #include "key_random.h"
-#include "scheduler/state/backups/backups.h"
+#include "scheduler/state/backups/earlier_backups.h"
 #include "scheduler/state/command.h"
-#include "scheduler/state/keys/seal_keys.h"
+#include "scheduler/state/keys/retired_values.h"
 #include "scheduler/state/keys/sealed_walk.h"
 #include "scheduler/state/sites/certificates.h"
 #include "state_world.h"
@@ -101,6 +101,50 @@ static void both_keys_change_together_and_a_running_backup_keeps_the_old_one(voi
     ASSERT_OK(backup_end, .lease = 7, .role = (char *)CLUSTER_REPOSITORY, .has_failure = true,
               .failure = BACKUP_WORK_FAILURE(EXPIRED));
     ASSERT_OK(key_retire, );
+
+    const struct earlier_backups *earlier = earlier_backups_after(w.state, NULL);
+    assert_string_equal(earlier->generation, "");
+    assert_true(earlier->expires_ms > state_cluster_ms(w.state));
+    assert_non_null(earlier_backups_obstacle(w.state, earlier, earlier->expires_ms));
+    /* A cluster that returns to the old recovery key must not delete its repositories. */
+    ASSERT_OK(backup_target_set, .url = (char *)"/a", .key_id = new_id, .sealed = new_value);
+    assert_null(earlier_backups_after(w.state, NULL));
+}
+
+static size_t erased_bytes(const struct retired_keys *keys, const struct command *command) {
+    uint8_t before[512], after[sizeof before];
+    const size_t len = conclave__log__command__pack(command->message, before);
+    size_t count = 0;
+    memcpy(after, before, len);
+    const int rc = retired_values_erase_in_command(keys, after, len);
+    for (size_t i = 0; i < len; i++)
+        count += before[i] != after[i];
+    assert_int_equal(rc, count > 0);
+    assert_int_equal(retired_values_erase_in_command(keys, after, len), 0);
+    return count;
+}
+
+static void only_the_values_of_retired_keys_are_erased_and_their_nonces_stay(void **unused) {
+    static struct retired_keys keys = {.ids = {{1}}, .count = 1};
+    uint8_t bytes[SECRET_SEAL_BYTES + 4];
+    const ProtobufCBinaryData sealed = {sizeof bytes, bytes};
+    const size_t expected = sizeof bytes - SEAL_NONCE_BYTES;
+    Conclave__Log__SealedValue retired = CONCLAVE__LOG__SEALED_VALUE__INIT, current = retired;
+    Conclave__Log__KeyReseal__Value value = CONCLAVE__LOG__KEY_RESEAL__VALUE__INIT, *list = &value;
+    (void)unused;
+    memset(bytes, 0x77, sizeof bytes);
+    retired.key_id = old_id;
+    retired.sealed = value.sealed = sealed;
+    current.key_id = new_id;
+    current.sealed = (ProtobufCBinaryData){sizeof bytes - 1, bytes};
+    assert_int_equal(erased_bytes(&keys, COMMAND(backup_key_reserve, .key_id = old_id, .sealed = sealed)), expected);
+    assert_int_equal(erased_bytes(&keys, COMMAND(backup_key_reserve, .key_id = new_id, .sealed = sealed)), 0);
+    assert_int_equal(erased_bytes(&keys, COMMAND(acme_set, .key = &retired)), expected);
+    assert_int_equal(erased_bytes(&keys, COMMAND(key_reseal, .key_id = old_id, .values = &list, .n_values = 1)),
+                     expected);
+    assert_int_equal(erased_bytes(&keys, COMMAND(certificate_set, .name = (char *)"a", .role = (char *)"",
+                                                 .key = &current, .dns_hook = &retired)),
+                     expected);
 }
 
 static uint32_t below(void *rng, uint32_t n) {
@@ -124,6 +168,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(no_key_is_retired_while_a_value_needs_it),
         TEST(both_keys_change_together_and_a_running_backup_keeps_the_old_one),
+        TEST(only_the_values_of_retired_keys_are_erased_and_their_nonces_stay),
         TEST(random_commands_keep_the_invariants),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,7 +4,7 @@
  *   upload          VERIFYING, AWAITING_LEASE, WORKING
  *   maintenance     AWAITING_LEASE, WORKING
  *   image restore   AWAITING_SPACE, WORKING, IMPORTING, CLEANING
- *   probe           WORKING */
+ *   probe, discard  WORKING */
 #include "agent/backups/job.h"
 
 #include <errno.h>
@@ -345,6 +345,11 @@ static int job_start(struct backup_job *job, struct err *err) {
     case KIND(PROBE):
         job->request.operation = OPERATION(PROBE);
         return worker_start(job, clock_boot_ms() + PROBE_MS, err);
+    case KIND(DISCARD):
+        job->request.operation = OPERATION(DISCARD);
+        job->request.has_prune = job->request.prune = true;
+        job->request.current_generation = order->current_generation;
+        return worker_start(job, BACKUP_NO_DEADLINE, err);
     default:
         return err_set(err, ERR_INCOMPATIBLE, "the agent does not support this backup operation; upgrade it");
     }

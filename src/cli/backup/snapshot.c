@@ -14,6 +14,7 @@
 #include "cli/term/list.h"
 #include "cli/term/print.h"
 #include "conclave/tools.pb-c.h"
+#include "scheduler/state/keys/retired_values.h"
 
 #define CATCH_UP_TRIES 100 /* while the master that answers has not reached the position */
 #define CATCH_UP_MS    50
@@ -76,6 +77,15 @@ static int save_unread(const struct options *o, uint64_t position, const uint8_t
     return rc;
 }
 
+static void erased_values_note(const struct state *state) {
+    const size_t count = erased_values_count(state);
+    if (count)
+        fprintf(stderr,
+                "conclave: note: a later key rotation has erased %zu secrets and other encrypted values of this "
+                "state. After a restore, set them again, or use a backup from that time instead\n",
+                count);
+}
+
 /* Writes the replayed state. If `earlier` is its position, the output also lists what the log contains after it. */
 static int replay_save(const struct options *o, const struct replay *replay, const uint8_t cluster[16],
                        const struct log_position *earlier, const char *file, struct err *err) {
@@ -94,6 +104,7 @@ static int replay_save(const struct options *o, const struct replay *replay, con
         info_out(o, &info);
         if (earlier && o->output == OUTPUT_TABLE) dropped_print(info.message.dropped);
         secret_key_remind(replay->state);
+        erased_values_note(replay->state);
         arena_done(&arena);
     }
     archive_done(&archive);

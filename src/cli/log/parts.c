@@ -108,6 +108,7 @@ static const struct row {
     {"key_activate", "keys", NULL},
     {"key_reseal", "keys", NULL},
     {"key_retire", "keys", NULL},
+    {"earlier_backups_end", "backups", NULL},
     {"drill_begin", "drills target=target", NULL},
     {"drill_step", "drills drill=drill phase=phase", NULL},
     {"maintenance_schedule", "host=windows.machines.hostname ip=windows.machines.ip", "schedule"},

@@ -63,6 +63,18 @@ static int target_list(struct service_client *c, const char *url, const struct t
     return rc;
 }
 
+static void earlier_print(struct service_client *c, const Conclave__BackupApi__EarlierBackups *earlier) {
+    char time[32];
+    service_say(c, "\nBackups from before the key rotation of %.19sZ:", wall_text(earlier->replaced_wall_ms, time));
+    list_print(c->o.output, backup_columns, earlier->backups, earlier->n_backups, NULL);
+    service_say(c, "They need the recovery key that %s%s: conclave init --restore %s --key-file FILE",
+                *earlier->generation ? "ends with " : "has eight groups", earlier->generation, earlier->url);
+    if (earlier->has_expires_wall_ms)
+        service_say(c, "Their retention ends on %.10s, and the cluster then deletes them.",
+                    wall_text(earlier->expires_wall_ms, time));
+    if (earlier->note) service_say(c, "Note: %s", earlier->note);
+}
+
 static int cluster_list(struct service_client *c, const struct target_input *input) {
     const struct backup_credential_files *files = &input->files;
     const Backups *list = NULL;
@@ -70,6 +82,8 @@ static int cluster_list(struct service_client *c, const struct target_input *inp
         return err_set(&c->err, ERR_INVALID, "--key-file and the storage flags require the URL of a target");
     int rc = service_get(c, API(list_backups, &list));
     if (rc == 0) list_print(c->o.output, backup_columns, list->backups, list->n_backups, &list->base);
+    for (size_t i = 0; rc == 0 && i < list->n_earlier && c->o.output == OUTPUT_TABLE; i++)
+        earlier_print(c, list->earlier[i]);
     return backups_error_explain(c, rc);
 }
 

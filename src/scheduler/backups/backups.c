@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "scheduler/agents/images.h"
 #include "scheduler/backups/cluster_work.h"
+#include "scheduler/backups/earlier_work.h"
 #include "scheduler/backups/follower_probe.h"
 #include "scheduler/backups/image_restores.h"
 #include "scheduler/backups/image_saves.h"
@@ -22,6 +23,7 @@ struct backups {
     struct backup_context context;
     struct agent_orders orders;
     struct cluster_work cluster;
+    struct earlier_work earlier;
     struct image_restores images;
     struct image_saves saves;
     struct recovery_work recovery;
@@ -74,6 +76,7 @@ static void on_report(void *ctx, uint32_t agent, const Conclave__BackupLink__Rep
     for (size_t i = 0; i < report->n_orders; i++) {
         role_work_status(&b->context, agent, report->orders[i], report->asked_ms);
         image_restores_status(&b->images, agent, report->orders[i]);
+        earlier_work_status(&b->earlier, agent, report->orders[i]);
         target_check_status(&b->check, agent, 0, report->orders[i]);
     }
 }
@@ -108,6 +111,7 @@ static void orders_sync(struct backups *b, uint64_t now_ms) {
     role_work_assign(&b->context, &wanted);
     image_restores_assign(&b->images, now_ms, &wanted);
     target_check_assign(&b->check, now_ms, &wanted);
+    earlier_work_assign(&b->earlier, now_ms, &wanted);
     agent_orders_sync(&b->orders, b->context.parts->agents, &wanted, now_ms);
 }
 
@@ -160,6 +164,7 @@ struct backups *backups_new(struct master_parts *parts) {
     image_saves_init(&b->saves, &b->context);
     target_check_init(&b->check, &b->context);
     b->watch.context = &b->context;
+    b->earlier.context = &b->context;
     b->probe.context = &b->context;
     agents_on_backup_report(parts->agents, on_report, b);
     return b;
@@ -170,6 +175,7 @@ void backups_term_ended(struct backups *b) {
     backup_leases_clear(&b->context.leases);
     agent_orders_clear(&b->orders);
     cluster_work_clear(&b->cluster);
+    earlier_work_clear(&b->earlier);
     image_restores_clear(&b->images);
     image_saves_clear(&b->saves);
     b->recovery = (struct recovery_work){0};

@@ -113,6 +113,15 @@ void archiver_snapshot_begins(struct archiver *a) {
     if (a->lead) chunk_close(a);
 }
 
+bool archiver_flush(struct archiver *a, uint64_t index) {
+    if (!a->lead) return !a->opening.lead;
+    if (a->next <= index) return false;
+    const struct log_chunk *oldest = a->chunks[0];
+    if (!oldest || !oldest->first || oldest->first > index) return !a->busy || a->job.chunk;
+    if (a->waiting == 0) chunk_close(a);
+    return false;
+}
+
 /* ---- life ---- */
 
 /* Opening deletes the files that reach past the log. They may have the only copy of entries that the log has lost, so

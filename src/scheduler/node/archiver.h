@@ -45,6 +45,8 @@ struct archiver {   /* all zero: it does nothing */
 void archiver_open(struct archiver *a, const struct leader *lead, uv_loop_t *loop);
 void archiver_applied(struct archiver *a, uint64_t index);
 void archiver_snapshot_begins(struct archiver *a);
+/* Writes the entries up to `index`, which must be applied. Returns true when none of them is left to be written. */
+bool archiver_flush(struct archiver *a, uint64_t index);
 void archiver_tick(struct archiver *a, uint64_t now_ms);
 /* The loop must have ended. */
 void archiver_done(struct archiver *a);

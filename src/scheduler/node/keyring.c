@@ -16,8 +16,9 @@
 #include "base/rng.h"
 #include "conclave/secrets.pb-c.h"
 #include "consensus/log/disk_file.h"
-#include "scheduler/state/keys/seal_keys.h"
+#include "scheduler/state/keys/retired_values.h"
 #include "wire/protobuf.h"
+#include "wire/utf8.h"
 #include "scheduler/state/batches/environment.h"
 #include "scheduler/state/sites/certificates.h"
 
@@ -29,11 +30,17 @@
 #define NOTE_ARENA  65536
 #define ANSWERS_MAX 3 /* what it has; the keys that it lacks; what it has then */
 
+struct erasure_report {
+    uint64_t digest; /* retired_keys_digest, as of the last erasure */
+    char error[200];
+};
+
 struct holder { /* another master, as its last note was */
     uint64_t id;
     uint32_t held;       /* bit i: it has keys.items[i] */
     uint64_t lacking_ms; /* since when it is connected without all of them; 0: it is not */
     bool has_retired;    /* its file has a retired key */
+    struct erasure_report erasure;
 };
 
 struct keyring {
@@ -42,6 +49,7 @@ struct keyring {
     struct keys keys;
     struct err failure; /* of the file; code 0: none */
     bool has_retired;   /* the file has a retired key, because it cannot be rewritten */
+    struct erasure_report erasure;
     struct holder holders[REPLICA_MEMBERS_MAX];
     unsigned holder_count;
     uint64_t begun_ms, ask_ms, look_ms;
@@ -92,8 +100,6 @@ static void retired_keys_forget(struct keyring *ring) {
     }
     ring->has_retired = true;
     ring->look_ms = 0;
-    /* The next snapshot has no value that the retired key opens. */
-    if (ring->lead->replica) replica_snapshot_wanted(ring->lead->replica, state_applied_index(ring->lead->state));
 }
 
 /* Makes file and memory the union of both and of `more`, without retired keys. A file that cannot be read is
@@ -197,6 +203,25 @@ bool keyring_has_retired(const struct keyring *ring, uint64_t id) {
     return !holder || !holder->held || holder->has_retired;
 }
 
+static void erasure_report_set(struct erasure_report *report, uint64_t digest, const char *error) {
+    report->digest = digest;
+    (void)snprintf(report->error, sizeof report->error, "%s", error ? error : "");
+    (void)utf8_repair(report->error);
+}
+
+void keyring_erasure_set(struct keyring *ring, uint64_t digest, const char *error) {
+    if (digest != ring->erasure.digest) ring->look_ms = 0;
+    erasure_report_set(&ring->erasure, digest, error);
+}
+
+const char *keyring_erasure_pending(const struct keyring *ring, uint64_t id) {
+    const struct holder *holder = holder_find(ring, id);
+    const struct erasure_report *report = holder ? &holder->erasure : NULL;
+    if (id == ring->lead->config->replica.node_id) report = &ring->erasure;
+    if (!report) return "";
+    return report->digest == retired_keys_digest(ring->lead->state) ? NULL : report->error;
+}
+
 /* `wanted` has a bit for each key that is sent itself. */
 static void note_send(struct keyring *ring, uint64_t id, uint32_t wanted, uint32_t answers) {
     Conclave__Secrets__KeyNote note = CONCLAVE__SECRETS__KEY_NOTE__INIT;
@@ -205,6 +230,9 @@ static void note_send(struct keyring *ring, uint64_t id, uint32_t wanted, uint32
     note.held = held;
     note.keys = keys;
     note.answers = answers;
+    note.has_erased = ring->erasure.digest != 0;
+    note.erased = ring->erasure.digest;
+    note.erase_error = *ring->erasure.error ? ring->erasure.error : NULL;
     for (unsigned i = 0; i < ring->keys.count; i++) {
         struct key *key = &ring->keys.items[i];
         held[note.n_held++] = (ProtobufCBinaryData){sizeof key->id, key->id};
@@ -343,6 +371,7 @@ static void note_follow(struct keyring *ring, uint64_t id, const Conclave__Secre
     }
     if (holder) holder->held = held;
     if (holder) holder->has_retired = has_retired;
+    if (holder) erasure_report_set(&holder->erasure, note->erased, note->erase_error);
     bool news = note->answers == ANSWERS_MAX || ring->keys.count > before || held != all_keys(ring);
     if (news && note->answers > 0 && note->answers <= ANSWERS_MAX)
         note_send(ring, id, all_keys(ring) & ~held, note->answers - 1);
@@ -385,6 +414,9 @@ void keyring_alarms(const struct keyring *ring, struct alarms *ret) {
                    "the leader has no encryption key for %" PRIu64
                    " secret versions, including %.100s, so copies that mount them cannot start",
                    lost, example->name);
+    if (*ring->erasure.error)
+        alarms_add(ret, "SECRET_KEY", 0, "remove the cause; the master retries automatically",
+                   "cannot erase the values that a retired key opens: %.180s", ring->erasure.error);
     if (ring->failure.code)
         alarms_add(ret, "SECRET_KEY", 0, repair, "cannot store the secrets encryption key: %.180s", ring->failure.text);
     for (const struct holder *h = ring->holders; ring->lead->current && h < ring->holders + ring->holder_count; h++)

@@ -33,6 +33,11 @@ bool keyring_owes(const struct keyring *ring, uint64_t id);
 bool keyring_is_held(const struct keyring *ring, uint64_t id, const uint8_t key_id[16]);
 /* Whether the file of that master, which may be this one, may still have a retired key. */
 bool keyring_has_retired(const struct keyring *ring, uint64_t id);
+/* Records this master's progress (eraser.h), for the other masters. `error` is "" unless the erasure has failed. */
+void keyring_erasure_set(struct keyring *ring, uint64_t digest, const char *error);
+/* Returns NULL if that master, which may be this one, has erased the values of all retired keys. Otherwise it returns
+ * the master's error, or "". */
+const char *keyring_erasure_pending(const struct keyring *ring, uint64_t id);
 /* Stores a new key, and sends it to the other masters. */
 int keyring_add(struct keyring *ring, const struct key *key, struct err *err);
 /* Writes the text of a key file for a backup. It omits a staged key, which the old recovery key must not reveal. */

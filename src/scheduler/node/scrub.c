@@ -35,6 +35,7 @@ struct scrub {
     struct archive_scrub archive;
     struct archive_scrub_result result;
     uint64_t archive_bytes, next_step_ms;
+    bool is_paused, was_paused;
 
     uint64_t repairs;
     char recent[SCRUB_RECENT_MAX][256];
@@ -119,6 +120,13 @@ static void key_check(struct scrub *s) {
 
 /* ---- passes ---- */
 
+static void archive_begin(struct scrub *s) {
+    s->archive =
+        (struct archive_scrub){.data_dir = s->config->replica.data_dir, .cluster_id = s->config->replica.cluster_id};
+    random_bytes(&s->archive.rotation, sizeof s->archive.rotation);
+    s->was_paused = s->is_paused;
+}
+
 static void pass_begin(struct scrub *s, const struct replica_scrub_status *log) {
     s->replica_passes = log->passes;
     s->serves_request = s->requested && !log->pending;
@@ -128,9 +136,7 @@ static void pass_begin(struct scrub *s, const struct replica_scrub_status *log) 
     if (!s->result.more) return;
     tls_check(s);
     key_check(s);
-    s->archive =
-        (struct archive_scrub){.data_dir = s->config->replica.data_dir, .cluster_id = s->config->replica.cluster_id};
-    random_bytes(&s->archive.rotation, sizeof s->archive.rotation);
+    archive_begin(s);
 }
 
 static void pass_end(struct scrub *s, const struct replica_scrub_status *log) {
@@ -178,7 +184,12 @@ void scrub_tick(struct scrub *s, uint64_t now_ms) {
         archive_result_take(s, now_ms);
         if (!s->result.more) pass_end(s, &log);
     }
-    if (s->archive_state == ARCHIVE_READY && (now_ms >= s->next_step_ms || s->requested || s->serves_request)) {
+    const bool is_ready = s->archive_state == ARCHIVE_READY && !s->is_paused;
+    if (is_ready && s->was_paused) { /* The file that was being checked may have been replaced. */
+        archive_scrub_done(&s->archive);
+        archive_begin(s);
+    }
+    if (is_ready && (now_ms >= s->next_step_ms || s->requested || s->serves_request)) {
         s->archive_state = ARCHIVE_READING;
         CHECK(uv_queue_work(s->parts->loop, &s->work, archive_work, archive_work_done) == 0);
     }
@@ -187,6 +198,12 @@ void scrub_tick(struct scrub *s, uint64_t now_ms) {
     if (s->repeated) s->repeated = damage_is_repeated(s);
     if (s->tls_failure.code != 0) tls_check(s);
     if (s->key_failure.code != 0) key_check(s);
+}
+
+bool scrub_archive_pause(struct scrub *s, bool is_paused) {
+    s->is_paused = is_paused;
+    s->was_paused |= is_paused;
+    return s->archive_state != ARCHIVE_READING;
 }
 
 void scrub_request(struct scrub *s) {

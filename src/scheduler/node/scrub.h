@@ -25,6 +25,9 @@ struct scrub *scrub_new(struct master_parts *parts); /* never NULL */
 /* The loop must have ended. */
 void scrub_free(struct scrub *s);
 void scrub_tick(struct scrub *s, uint64_t now_ms);
+/* While it is paused, the scrub opens no file of the archive, so those may be replaced. Returns false while it is still
+ * reading one. */
+bool scrub_archive_pause(struct scrub *s, bool is_paused);
 /* Starts a pass at full speed. */
 void scrub_request(struct scrub *s);
 /* Reports a repair that the replica has made. */

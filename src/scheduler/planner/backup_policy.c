@@ -7,6 +7,8 @@
 #include "base/hash.h"
 #include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/command.h"
+#include "scheduler/state/keys/seal_keys.h"
+#include "scheduler/state/operations/cluster_ops.h"
 #include "wire/utf8.h"
 
 #define SLICE_RECORDS  500
@@ -283,10 +285,17 @@ static bool write_is_due(const struct scan *s) {
            has_elapsed(t->written_wall_ms, PUBLISH_GAP_MS, s->wall_ms);
 }
 
+/* Until a rotation has retired the old key, a backup would carry that key and its values into the new repository. */
+static bool awaits_key_retirement(const struct scan *s) {
+    const struct cluster_op *op = state_op_running(s->state);
+    return op && op->kind == OP_KEY_ROTATE && seal_key_in(s->state, SEAL_KEY_SUPERSEDED);
+}
+
 static void cluster_work_propose(const struct scan *s, bool wants_retain) {
     Conclave__Log__BackupBegin begin = {.work = BACKUP_WORK(WRITE), .role = (char *)CLUSTER_REPOSITORY};
     const struct backup_pass *pass = s->pass;
     char error[BACKUP_ERROR_MAX + 1];
+    if (awaits_key_retirement(s)) return;
     if ((wants_retain || !s->target->reconciled) && s->cluster_ms >= s->cluster->maintenance_retry_ms) {
         begin.work = BACKUP_WORK(RETAIN);
     } else if (pass->run > s->target->finished_run && pass->run == s->target->run && !pass->pending) {

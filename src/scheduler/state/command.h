@@ -160,6 +160,7 @@
     X(key_activate, KeyActivate, 6)                                                                                    \
     X(key_reseal, KeyReseal, 6)                                                                                        \
     X(key_retire, KeyRetire, 6)                                                                                        \
+    X(earlier_backups_end, EarlierBackupsEnd, 6)                                                                       \
     X(volume_remove, VolumeRemove, 2)
 
 /* X(field of Command, noun, verb, what it does): the commands that operators give. From a row follow the route

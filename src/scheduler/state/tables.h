@@ -166,7 +166,10 @@
     COUNTER(1701, cluster_op_running, U64) /* the operation that the leader drives; 0: none */                         \
     TABLE(54, seal_key, SEAL_KEY, struct seal_key, EXEMPT, "id phase", seal_keys, seal_key_last,                       \
           .check = seal_keys_fault)                                                                                    \
-    COUNTER(1750, seal_key_last, U64)
+    COUNTER(1750, seal_key_last, U64)                                                                                  \
+    TABLE(55, earlier_backups, EARLIER_BACKUPS, struct earlier_backups, EXEMPT, "generation replaced_wall_ms",         \
+          earlier_backups, earlier_backups_last, NO_HOOKS)                                                             \
+    COUNTER(1751, earlier_backups_last, U64)
 
 #define TABLES_SKIP(...)
 #define TABLES(X)         STATE_TABLES(X, TABLES_SKIP, TABLES_SKIP)

@@ -184,7 +184,9 @@ package_check() {
     if systemctl --quiet is-active conclave-master; then
         rm -f state.new
         (umask 077 && conclave snapshot save state.new) >output 2>&1 || fail "cannot back up the cluster's state: $(last_output)"
-        mv state.new before-upgrade.snapshot
+        # The master must be able to delete it when the key of the secrets is replaced.
+        { install -d -m 770 -g conclave backup && mv -T state.new backup/before-upgrade.snapshot; } 2>output ||
+            fail "cannot back up the cluster's state: $(last_output)"
     fi
 }
 

@@ -52,7 +52,7 @@ REASONS = {
         command:drill_begin command:drill_step command:cluster_op_begin command:cluster_op_step
         command:cluster_op_control""",
     "It changes one record, whose texts are bounded. Its route has a case, or the leader proposes it.": """
-        command:acme_set command:certificate_fail command:certificate_request""",
+        command:acme_set command:earlier_backups_end command:certificate_fail command:certificate_request""",
     "The leader proposes it with values of a bounded size, or it walks the sealed values once.": """
         command:key_stage command:key_activate command:key_reseal command:key_retire""",
     "It has no fields, and stores one idempotency key.": "command:request_record",

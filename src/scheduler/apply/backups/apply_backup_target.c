@@ -8,13 +8,13 @@
 #include "scheduler/state/backups/backup_change.h"
 #include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/backups/cache_volumes.h"
+#include "scheduler/state/backups/earlier_backups.h"
 #include "scheduler/state/backups/restore_tests.h"
 #include "scheduler/state/keys/seal_keys.h"
 #include "scheduler/state/services/stack_change.h"
 
-#define GENERATION_MAX 16
-#define SEALED_MAX     (128u << 10)
-#define IN_USE         "A restore is reading from the backup target: try again when it has finished"
+#define SEALED_MAX (128u << 10)
+#define IN_USE     "A restore is reading from the backup target: try again when it has finished"
 
 static const char *generation_of(const Conclave__Log__BackupTargetSet *c) {
     return c->generation ? c->generation : "";
@@ -58,11 +58,13 @@ enum outcome_code backup_target_store(struct apply *a, const Conclave__Log__Back
     struct err err;
     if (backup_settings_check(c, &err)) return apply_refuse(a, "%.150s", err.text);
     if (c->key_id.len != 16 || c->sealed.len < SECRET_SEAL_BYTES || c->sealed.len > SEALED_MAX ||
-        strlen(generation_of(c)) > GENERATION_MAX)
+        strlen(generation_of(c)) > BACKUP_GENERATION_MAX)
         return apply_refuse(a, "The sealed backup credentials are malformed");
     if (state->rehearsal || (replaces && old->restore_pending)) return apply_refuse(a, "%s", backups_suspension(state));
     if (replaces && backups_are_in_use(state, NULL)) return apply_refuse(a, IN_USE);
 
+    /* The cluster must never take the repositories that it uses, or those at another URL, for expired ones. */
+    earlier_backups_forget(state, old && !strcmp(old->url, c->url) ? generation_of(c) : NULL);
     if (replaces)
         target_forget(a);
     else if (old && old->append_only != (c->append_only != 0))
@@ -137,6 +139,7 @@ enum outcome_code apply_backup_target_remove(struct apply *a, const Conclave__Lo
     if (!state_backup_target(a->state)) return OUTCOME_NO_CHANGE;
     if (backups_are_in_use(a->state, NULL)) return apply_refuse(a, IN_USE);
     target_forget(a);
+    earlier_backups_forget(a->state, NULL);
     for (const struct stack_record *s = NULL; (s = state_stack_next(a->state, s ? s->number : 0));)
         if (s->tested_wall_ms) stack_result_set(stack_change(a->state, s), 0, 0, NULL);
     return OUTCOME_OK;

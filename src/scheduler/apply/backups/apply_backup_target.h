@@ -5,6 +5,8 @@
 
 #include "scheduler/apply/apply.h"
 
+#define BACKUP_GENERATION_MAX 16 /* bytes */
+
 /* Applies the command, whichever key has sealed it. A refusal changes nothing. */
 enum outcome_code backup_target_store(struct apply *a, const Conclave__Log__BackupTargetSet *c);
 

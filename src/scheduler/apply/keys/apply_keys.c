@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The commands of a key rotation. Masters delete a retired key, so these commands decide whether data is lost. */
+#include <stdio.h>
 #include <string.h>
 
 #include "scheduler/apply/apply.h"
 #include "scheduler/apply/backups/apply_backup_target.h"
-#include "scheduler/state/backups/backups.h"
+#include "scheduler/state/backups/earlier_backups.h"
+#include "scheduler/state/keys/retired_values.h"
 #include "scheduler/state/keys/seal_keys.h"
 #include "scheduler/state/keys/sealed_walk.h"
+#include "scheduler/state/state_private.h"
 
 #define SUPERSEDED_MAX 16 /* in one command */
 #define MALFORMED      "The key command is malformed"
@@ -41,6 +44,22 @@ static bool activation_is_valid(const Conclave__Log__KeyActivate *c) {
     return !c->target || (c->target->key_id.len == 16 && !memcmp(c->target->key_id.data, c->key_id.data, 16));
 }
 
+static enum outcome_code recovery_key_replace(struct apply *a, const Conclave__Log__BackupTargetSet *next) {
+    const struct backup_target *target = state_backup_target(a->state);
+    char generation[BACKUP_GENERATION_MAX + 1];
+    if (!next->generation || !strcmp(next->generation, target->generation))
+        return apply_refuse(a, "The recovery key is not new");
+    if (strcmp(next->url, target->url) != 0) return apply_refuse(a, "The backup settings have changed");
+    (void)snprintf(generation, sizeof generation, "%s", target->generation);
+    struct earlier_backups survey = earlier_backups_survey(a->state, a->wall_ms);
+    const enum outcome_code code = backup_target_store(a, next);
+    if (code == OUTCOME_OK)
+        earlier_backups_add(a->state, generation, survey);
+    else
+        bytes_done(&survey.contents);
+    return code;
+}
+
 /* The recovery key changes in the same command, because each backup contains the current key of the secrets. */
 enum outcome_code apply_key_activate(struct apply *a, const Conclave__Log__KeyActivate *c) {
     const struct backup_target *target = state_backup_target(a->state);
@@ -48,12 +67,8 @@ enum outcome_code apply_key_activate(struct apply *a, const Conclave__Log__KeyAc
     if (!activation_is_valid(c)) return apply_refuse(a, MALFORMED);
     if (!target != !c->target || (target && !nonce_matches(c->target_nonce, target->sealed)))
         return apply_refuse(a, "The backup settings have changed");
-    if (target) {
-        if (!c->target->generation || !strcmp(c->target->generation, target->generation))
-            return apply_refuse(a, "The recovery key is not new");
-        const enum outcome_code code = backup_target_store(a, c->target);
-        if (code != OUTCOME_OK) return code;
-    }
+    const enum outcome_code code = target ? recovery_key_replace(a, c->target) : OUTCOME_OK;
+    if (code != OUTCOME_OK) return code;
     phase_advance(a, SEAL_KEY_CURRENT, SEAL_KEY_SUPERSEDED);
     seal_key_set(a->state, c->key_id.data, SEAL_KEY_CURRENT, a->wall_ms);
     for (size_t i = 0; i < c->n_superseded; i++)
@@ -92,5 +107,21 @@ enum outcome_code apply_key_retire(struct apply *a, const Conclave__Log__KeyReti
             return apply_refuse(a, "A stored value still needs the old key");
     }
     phase_advance(a, SEAL_KEY_SUPERSEDED, SEAL_KEY_RETIRED);
+    struct retired_keys retired;
+    retired_keys_list(a->state, &retired);
+    (void)retired_values_erase_in_operations(&retired, a->state);
+    return OUTCOME_OK;
+}
+
+enum outcome_code apply_earlier_backups_end(struct apply *a, const Conclave__Log__EarlierBackupsEnd *c) {
+    const struct earlier_backups *found = state_earlier_backups(a->state, c->number);
+    if (c->error && strlen(c->error) > BACKUP_ERROR_MAX) return apply_refuse(a, "The error is too long");
+    if (!found || (c->error && !strcmp(c->error, found->error))) return OUTCOME_NO_CHANGE;
+    if (!c->error) {
+        record_drop(a->state, RECORD_EARLIER_BACKUPS, c->number);
+        return OUTCOME_OK;
+    }
+    struct earlier_backups *earlier = tally_touch(a->state, RECORD_EARLIER_BACKUPS, c->number);
+    text_set(&earlier->error, c->error);
     return OUTCOME_OK;
 }

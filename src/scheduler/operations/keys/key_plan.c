@@ -66,13 +66,21 @@ void key_rotation_plan(const struct leader *lead, struct arena *arena, RotationP
     lost_values_note(lead, arena, ret);
     FIELD_APPEND(arena, ret, notes,
                  (char *)"the masters delete the old secrets.key; snapshots that you have saved need your copy of it");
+    FIELD_APPEND(
+        arena, ret, notes,
+        (char *)"the masters erase the old values of secrets from their log and archive. The history stays, but "
+                "a state from before the rotation that is rebuilt from it has no secrets");
+    FIELD_APPEND(arena, ret, notes,
+                 (char *)"the masters delete the data that earlier repairs, restores and upgrades have set aside "
+                         "(aside-*, damaged-*, before-*): copy what you still need");
     if (!ret->has_backups) return;
     FIELD_APPEND(arena, ret, notes,
                  (char *)"all data is uploaded again, into new repositories at the same target. The existing backups "
-                         "stay there, but the cluster no longer lists them, and only the old recovery key opens them: "
+                         "stay there until their retention ends, and only the old recovery key opens them: "
                          "make sure that you have it (conclave backup key)");
     if (kept)
         *ret_question = builder_text(
-            arena, "%zu pinned or held backups stay in the old repositories, and will no longer be listed. Continue?",
+            arena,
+            "%zu pinned or held backups stay in the old repositories, and will need the old recovery key. Continue?",
             kept);
 }

@@ -4,18 +4,15 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "backup/key.h"
 #include "base/array.h"
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/rng.h"
 #include "scheduler/backups/backups.h"
 #include "scheduler/node/backup_secrets.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/reader/backups/backup_rows.h"
-#include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/keys/seal_keys.h"
 #include "scheduler/state/keys/sealed_walk.h"
 #include "wire/protobuf.h"
@@ -123,7 +120,6 @@ static void key_distribute(struct op_run *run, Progress *p) {
     }
     phase_set(p, PHASE(ACTIVATE));
     FIELD_SET(p, recovery_key, sealed.sealed);
-    p->old_generation = target->generation;
     op_ask(run, "Have you stored the new recovery key outside the cluster? conclave key show prints it.");
 }
 
@@ -188,7 +184,6 @@ static void key_activate(struct op_run *run, struct key_run *own, Progress *p) {
     Conclave__Log__BackupTargetSet settings = CONCLAVE__LOG__BACKUP_TARGET_SET__INIT;
     ProtobufCBinaryData superseded[KEYS_MAX];
     if (p->key_id.len == 16 && seal_key_phase(run->lead->state, p->key_id.data) == SEAL_KEY_CURRENT) {
-        if (target && p->has_recovery_key) FIELD_SET(p, keep_until_wall_ms, clock_wall_ms() + backup_hold_ms(target));
         phase_set(p, PHASE(RESEAL));
         op_step(run, "encrypting the stored values with the new key");
         return;
@@ -199,6 +194,11 @@ static void key_activate(struct op_run *run, struct key_run *own, Progress *p) {
         return;
     }
     if (target && !target_prepare(run, own, p, &settings)) return;
+    const struct backup_repository *cluster = state_backup_repository(run->lead->state, CLUSTER_REPOSITORY);
+    if (target && cluster && cluster->lease) { /* The record of the earlier backups must list all of them. */
+        op_wait(run, "a backup of the state is being written or pruned");
+        return;
+    }
     command.key_id = p->key_id;
     command.superseded = superseded;
     for (const struct key *key = keys_of(run)->items; key < keys_of(run)->items + keys_of(run)->count; key++)
@@ -266,24 +266,33 @@ static bool values_reseal(struct op_run *run, struct key_run *own, const Progres
 
 /* ---- the end ---- */
 
-static void rotation_end(struct op_run *run, const Progress *p) {
-    const time_t until = (time_t)(p->keep_until_wall_ms / 1000);
-    const char *generation = p->old_generation ? p->old_generation : "";
-    char date[32] = "";
-    struct tm utc;
-    if (!p->has_keep_until_wall_ms) {
-        op_end(run, OP_SUCCEEDED,
-               "the key of the secrets was replaced. Copy the new secrets.key from a master's data directory to a "
-               "safe place");
-        return;
+static void erasure_begin(struct op_run *run, Progress *p) {
+    phase_set(p, PHASE(ERASE));
+    op_step(run, "erasing the values that the old key opens from the masters' logs and archives");
+}
+
+/* Each master erases its files by itself (node/eraser.h). */
+static void erasure_await(struct op_run *run) {
+    struct replica_status status;
+    struct name_list off = {0};
+    replica_status(run->lead->replica, &status);
+    for (const struct replica_peer_status *peer = status.peers; peer < status.peers + status.peer_count; peer++) {
+        const char *error = keyring_erasure_pending(run->lead->keyring, peer->id);
+        if (!error) continue;
+        if (peer->connected || peer->id == status.node_id) {
+            op_wait(run, "master %" PRIu64 " has not erased them yet%s%s", peer->id, *error ? ": " : "", error);
+            return;
+        }
+        name_list_add(&off, "%" PRIu64, peer->id);
     }
-    if (gmtime_r(&until, &utc)) (void)strftime(date, sizeof date, "%Y-%m-%d", &utc);
-    op_end(run, OP_SUCCEEDED,
-           "the key of the secrets and the recovery key were replaced. The earlier backups are in %s, and need the old "
-           "recovery key. Their retention ends on %s; delete them at the target when you no longer need them",
-           *generation ? builder_text(&run->scratch, "roles/%s.*", generation)
-                       : "cluster and in the other directories of roles",
-           date);
+    op_end(run, OP_SUCCEEDED, "%s%s%s",
+           state_backup_target(run->lead->state)
+               ? "the key of the secrets and the recovery key were replaced. Keep the old recovery key for the earlier "
+                 "backups; conclave backup ls shows when they expire"
+               : "the key of the secrets was replaced. Copy the new secrets.key from a master's data directory to a "
+                 "safe place",
+           off.count ? ". These masters are off, and erase the old key and its values when they return: " : "",
+           off.text);
 }
 
 static void key_retire(struct op_run *run, struct key_run *own, Progress *p) {
@@ -302,7 +311,7 @@ static void key_retire(struct op_run *run, struct key_run *own, Progress *p) {
         return;
     }
     if (!target) {
-        rotation_end(run, p);
+        erasure_begin(run, p);
         return;
     }
     phase_set(p, PHASE(BACK_UP));
@@ -313,7 +322,7 @@ static void key_retire(struct op_run *run, struct key_run *own, Progress *p) {
 static void backup_await(struct op_run *run, Progress *p) {
     const struct backup_target *target = state_backup_target(run->lead->state);
     if (!target) {
-        rotation_end(run, p);
+        erasure_begin(run, p);
     } else if (backups_suspension(run->lead->state)) {
         op_halt(run, "%s", backups_suspension(run->lead->state));
     } else if (target->run <= p->earlier_run) {
@@ -324,7 +333,7 @@ static void backup_await(struct op_run *run, Progress *p) {
         FIELD_SET(p, earlier_run, target->finished_run);
         op_halt(run, "the new keys are in use, but their first backup is incomplete: %s", target->run_error);
     } else {
-        rotation_end(run, p);
+        erasure_begin(run, p);
     }
 }
 
@@ -355,8 +364,11 @@ static void tick(struct op_run *run) {
     case PHASE(RETIRE):
         key_retire(run, own, p);
         break;
-    default:
+    case PHASE(BACK_UP):
         backup_await(run, p);
+        break;
+    default:
+        erasure_await(run);
     }
 }
 
@@ -374,7 +386,8 @@ static void describe(const struct op_view *view, OpReport *ret) {
                                                           : "switch to the new key",
                                   [PHASE(RESEAL)] = "encrypt the stored values again",
                                   [PHASE(RETIRE)] = "retire the old key",
-                                  [PHASE(BACK_UP)] = has_backups ? "back up everything into new repositories" : NULL};
+                                  [PHASE(BACK_UP)] = has_backups ? "back up everything into new repositories" : NULL,
+                                  [PHASE(ERASE)] = "erase the old values from the masters' files"};
     rotation_describe(view, phases, ARRAY_SIZE(phases), ((const Progress *)view->progress)->phase, ret);
 }
 

@@ -11,11 +11,69 @@
 #include "scheduler/reader/volumes/volume_reasons.h"
 #include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/backups/backup_status.h"
+#include "scheduler/state/backups/earlier_backups.h"
 #include "scheduler/state/backups/restore_tests.h"
 #include "scheduler/state/points/data_plan.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/points/protections.h"
 #include "services/spec/spec_storage.h"
+
+#define CONTENTS_ARENA_BYTES (16u << 20)
+
+static void backup_write(struct json_writer *w, const struct cluster_backup *backup) {
+    json_begin_object(w);
+    member_string(w, "id", backup->snapshot);
+    member_u64(w, "created_wall_ms", backup->wall_ms);
+    member_u64(w, "volumes", backup->volumes);
+    member_u64(w, "images", backup->images);
+    member_u64(w, "bytes", backup->bytes);
+    member_u64(w, "incarnation", backup->incarnation);
+    member_u64(w, "index", backup->index);
+    json_end_object(w);
+}
+
+/* `room` counts down the backups that may still be listed. */
+static void earlier_write(struct json_writer *w, const struct view *view, const struct earlier_backups *earlier,
+                          size_t *room) {
+    const struct backup_target *target = state_backup_target(view->state);
+    const char *obstacle = earlier_backups_obstacle(view->state, earlier, state_cluster_ms(view->state));
+    struct arena arena;
+    arena_init(&arena, CONTENTS_ARENA_BYTES);
+    const Conclave__Log__EarlierContents *contents = *room ? earlier_backups_contents(earlier, &arena) : NULL;
+    json_begin_object(w);
+    member_string(w, "generation", earlier->generation);
+    member_string(w, "url", target ? target->url : "");
+    member_u64(w, "replaced_wall_ms", earlier->replaced_wall_ms);
+    if (!earlier_backups_are_kept(view->state, earlier))
+        member_u64(w, "expires_wall_ms", clock_wall_ms() + view_ms_until(view, earlier->expires_ms));
+    if (obstacle || *earlier->error) member_string(w, "note", obstacle ? obstacle : earlier->error);
+    member_array(w, "backups");
+    for (size_t i = contents ? contents->n_backups : 0; i-- > 0 && *room; --*room) {
+        const Conclave__Log__ClusterBackup *b = contents->backups[i];
+        backup_write(w, &(struct cluster_backup){.snapshot = b->snapshot,
+                                                 .incarnation = b->incarnation,
+                                                 .index = b->index,
+                                                 .wall_ms = b->wall_ms,
+                                                 .volumes = b->volumes,
+                                                 .images = b->images,
+                                                 .bytes = b->bytes});
+    }
+    json_end_array(w);
+    json_end_object(w);
+    arena_done(&arena);
+}
+
+static void earlier_list_write(struct json_writer *w, const struct view *view) {
+    const struct earlier_backups *all[EARLIER_BACKUPS_MAX], *earlier = NULL;
+    size_t count = 0, room = CLUSTER_BACKUPS_MAX;
+    while (count < EARLIER_BACKUPS_MAX && (earlier = earlier_backups_after(view->state, earlier)))
+        all[count++] = earlier;
+    if (count == 0) return;
+    member_array(w, "earlier");
+    while (count > 0)
+        earlier_write(w, view, all[--count], &room);
+    json_end_array(w);
+}
 
 void backups_write(struct json_writer *w, const struct question *q, const struct view *view) {
     const struct cluster_backup *all[CLUSTER_BACKUPS_MAX], *backup = NULL;
@@ -24,19 +82,10 @@ void backups_write(struct json_writer *w, const struct question *q, const struct
     while (count < CLUSTER_BACKUPS_MAX && (backup = cluster_backup_after(view->state, backup)))
         all[count++] = backup;
     member_array(w, "backups");
-    while (count > 0) {
-        backup = all[--count];
-        json_begin_object(w);
-        member_string(w, "id", backup->snapshot);
-        member_u64(w, "created_wall_ms", backup->wall_ms);
-        member_u64(w, "volumes", backup->volumes);
-        member_u64(w, "images", backup->images);
-        member_u64(w, "bytes", backup->bytes);
-        member_u64(w, "incarnation", backup->incarnation);
-        member_u64(w, "index", backup->index);
-        json_end_object(w);
-    }
+    while (count > 0)
+        backup_write(w, all[--count]);
     json_end_array(w);
+    earlier_list_write(w, view);
 }
 
 /* ---- volumes ---- */

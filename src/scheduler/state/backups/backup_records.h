@@ -110,6 +110,21 @@ struct cluster_backup {
     struct record_tally tally; /* private */
 };
 
+#define EARLIER_BACKUPS_RECORD(X) /* see earlier_backups.h */                                                          \
+    X(1, number, U64)                                                                                                  \
+    X(2, generation, TEXT) /* of their recovery key */                                                                 \
+    X(3, contents, BLOB)   /* conclave.log.EarlierContents */                                                          \
+    X(4, replaced_wall_ms, U64)                                                                                        \
+    X(5, expires_ms, U64)   /* cluster time, so that a wrong clock cannot shorten the retention */                     \
+    X(6, pinned, FLAG)      /* a user has pinned one of them */                                                        \
+    X(7, append_only, FLAG) /* as the target was at the rotation */                                                    \
+    X(8, error, TEXT)       /* why the last attempt to delete them has failed */
+
+struct earlier_backups {
+    EARLIER_BACKUPS_RECORD(RECORD_FIELD_MEMBER)
+    struct record_tally tally; /* private */
+};
+
 #define IMAGE_BACKUP_RECORD(X)                                                                                         \
     X(1, number, U64)                                                                                                  \
     X(2, role, TEXT)                                                                                                   \
