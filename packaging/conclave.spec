@@ -12,6 +12,8 @@ Summary: Highly available cluster scheduler
 License: Apache-2.0 AND MIT AND BSD-2-Clause AND BSD-3-Clause AND ISC AND %{glibc} AND %{libraft}
 Packager: @MAINTAINER@
 AutoProv: no
+# rpm makes a package with configuration files require this, but provides it only with AutoProv.
+Provides: config(%{name}) = %{version}-%{release}
 # rpm finds the libraries of the program, but not those of the programs that it carries.
 Requires: libarchive.so.13()(64bit), systemd, tzdata
 Requires(post,preun,postun): systemd, coreutils, findutils, grep, sed

@@ -92,6 +92,8 @@ def test_the_rpm_is_installed_upgraded_and_erased(hosts) -> None:
     one.get("rpm")
     needs = one.sh("rpm --query --requires --package conclave.rpm").splitlines()
     assert {"libc.so.6(GLIBC_2.34)(64bit)", "libcurl.so.4()(64bit)", "libarchive.so.13()(64bit)"} <= set(needs)
+    provides = one.sh("rpm --query --provides --package conclave.rpm").splitlines()
+    assert {need for need in needs if "conclave" in need} <= set(provides)
     assert "Next: 'conclave init'" in one.sh(f"{RPM} --install conclave.rpm && {RPM} --verify conclave")
     one.sh(FIREWALL_FILES.format("/usr/lib/firewalld/services"))
     token = TOKEN.search(one.sh("conclave init"))[1]
