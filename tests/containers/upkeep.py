@@ -2,23 +2,28 @@
 # SPDX-License-Identifier: Apache-2.0
 """Rolls and upgrades on three masters' hosts and a worker, with real systemd and the real package. Needs root.
 
-Without arguments, this runs every step. `--short` runs a roll and an upgrade on two hosts, and names select steps."""
+Without arguments, this runs every step. `--short` runs a roll and an upgrade on two hosts, and `--rpm` upgrades
+hosts that installed the .rpm. Other arguments are the beginnings of names of steps, such as `upgrade/cut_the_host`."""
 
+import configparser
+import functools
 import os
 import pathlib
 import shutil
 import sys
+from collections.abc import Callable
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from changing_host import PATIENCE, stack_host_root
 from claims import need_root, run
 from cluster import TOP
-from enclosed import enclose
+from enclosed import cpu_weight_set, enclose
+from images import BUSYBOX
+from systemd_host import package
 from testbed import ANY, until
-from upkeep_site import STACK, UpkeepSite, Visitors, crash_master
-from webhook_receiver import Receiver
+from upkeep_faults import HALTED, trials
+from upkeep_site import STACK, UpkeepSite, Visitors, crash_master, version_patch
 
-HALTED = 2
 ROLL = "maintenance", "roll"
 STUBBORN = """
 services:
@@ -34,9 +39,6 @@ services:
 class Site(UpkeepSite):
     def start(self) -> None:
         super().start()
-        self.alerts = Receiver("10.0.0.254")
-        self.cli("config", "set", "webhook_url", self.alerts.url("hook"))
-        self.alerts.hears("test", "webhook", "")
         self.up("app", STACK)
         self.await_health()
         self.names = [host.name for host in self.machines]
@@ -44,15 +46,8 @@ class Site(UpkeepSite):
     def visitors(self):
         return Visitors([host.address for host in self.machines]).browsing()
 
-    def troubles(self) -> list[str]:
-        return [post["message"] for post in self.alerts.tried(200) if post["event"] == "began"]
 
-    def runs(self, marker: str) -> dict[str, int]:
-        """How often a roll's command has appended a line to /root/MARKER, by host."""
-        return {host.name: int(host.sh(f"cat /root/{marker} 2>/dev/null | wc -l")) for host in self.machines}
-
-    def is_in_service(self) -> bool:
-        return not any(agent.get("drained") or agent.get("held_by_operation") for agent in self.json("agent", "ls"))
+Step = Callable[[Site], None]
 
 
 def a_roll_reboots_every_host_without_a_failed_request_or_an_alert(site: Site) -> None:
@@ -179,27 +174,8 @@ def a_host_that_never_returns_halts_the_roll(site: Site) -> None:
     site.await_health()
 
 
-def a_roll_survives_a_killed_leader_at_each_step(site: Site) -> None:
-    site.reboots = []
-    site.cli(*ROLL, "h4", "--run", "echo >>/root/once; sleep 5", "--reboot", "--detach")
-    steps: list[str] = []
-
-    def next_step() -> dict | None:
-        operation = site.operation()
-        return operation if operation["message"] not in steps else None
-
-    while not (operation := until("the next step", next_step, 3 * PATIENCE))["finished"]:
-        steps.append(operation["message"])
-        site.leading_host().sh("systemctl kill --signal=KILL --kill-whom=main conclave-master")
-        until("three masters work", lambda: site.json("status", status=ANY).get("tolerance") == 1, PATIENCE, 0.2)
-    print("killed the leader at:", steps)
-    assert len(steps) >= 3
-    site.cli("operation", "show", "--follow")
-    assert site.reboots == ["h4"] and site.runs("once")["h4"] == 1 and site.is_in_service()
-
-
 def a_roll_waits_for_work_that_cannot_be_repeated(site: Site) -> None:
-    site.cli("batch", "run", "--no-requeue", "--detach", "until [ -e /srv/finish ]; do sleep 0.2; done")
+    batch = site.must("batch", "run", "--no-requeue", "--detach", "until [ -e /srv/finish ]; do sleep 0.2; done")
     notes = until("the plan", lambda: [n for n in site.json(*ROLL, "--reboot", "--plan")["notes"] if "batch" in n])
     host, site.reboots = site.host(notes[0].split()[0]), []
     site.cli(*ROLL, host.name, "--reboot", "--within", "0", "--detach")
@@ -211,7 +187,7 @@ def a_roll_waits_for_work_that_cannot_be_repeated(site: Site) -> None:
     host.sh("touch /srv/finish")
     site.cli("operation", "show", "--follow")
     assert site.reboots == [host.name]
-    site.cli("batch", "wait", "1")
+    site.cli("batch", "wait", batch.strip())
 
 
 def a_long_grace_period_does_not_halt_a_roll(site: Site) -> None:
@@ -254,6 +230,62 @@ def an_upgrade_raises_the_level_on_request(site: Site) -> None:
     assert site.json("status", program=program)["level"] == level + 1
 
 
+def a_host_joins_with_its_zone(site: Site) -> None:
+    host = site.hosts.install("h5", "10.0.0.5")
+    site.hosts.join(host, "", "--zone rack-2")
+    settings = configparser.ConfigParser()
+    settings.read(host.path("/etc/conclave/conclave.conf"))
+    assert settings["master"]["zone"] == settings["agent"]["zone"] == "rack-2"
+    host.sh("systemctl restart conclave-master conclave-agent")
+    for noun in "agent", "members":
+        until(f"the zone in '{noun} ls'", lambda noun=noun: "rack-2" in site.must(noun, "ls", "-o", "json"))
+    site.cli("host", "remove", "h5", "--yes")
+    host.off()
+    site.machines.remove(host)
+    site.await_health()
+
+
+def rpm_of(site: Site, version: str, program: str = "") -> pathlib.Path:
+    if not program:
+        program = shutil.copy(site.program, site.where / "program")
+        version_patch(pathlib.Path(program), version)
+    return package(site.where / f"conclave-{version}.rpm", str(program), version)
+
+
+def rpm_versions(site: Site) -> set[str]:
+    installed = {host.sh("rpm --query --queryformat '%{VERSION}' conclave") for host in site.machines}
+    return installed | {agent["version"] for agent in site.json("agent", "ls")}
+
+
+def an_rpm_upgrade_needs_the_installed_package_once(site: Site) -> None:
+    tasks, file = site.tasks(), rpm_of(site, "9.0.1")
+    output = site.text("upgrade", "apply", file, status=HALTED)
+    assert "/var/lib/conclave-host/installed.rpm" in output and "No host was changed" in output, output
+    for host in site.machines:
+        host.sh("cp conclave.rpm /var/lib/conclave-host/installed.rpm")
+    with site.visitors():
+        print(site.text("upgrade", "apply", file))
+        assert rpm_versions(site) == {"9.0.1"}
+        print(site.text("upgrade", "apply", rpm_of(site, "9.0.2")))
+        assert rpm_versions(site) == {"9.0.2"}
+        print(site.text("upgrade", "apply", file))
+    assert rpm_versions(site) == {"9.0.1"} and site.tasks() == tasks and not site.troubles()
+
+
+def a_broken_rpm_is_rolled_back_and_a_deb_is_rejected(site: Site) -> None:
+    tasks = site.tasks()
+    output = site.text("upgrade", "apply", site.package_of(site.program, "9.1.0"), status=HALTED)
+    assert "this host needs an .rpm package" in output, output
+    output = site.text("upgrade", "apply", rpm_of(site, "9.1.0", "/bin/false"), status=HALTED)
+    assert "Failed dependencies" in output and "No host was changed" in output, output
+    output = site.text("upgrade", "apply", rpm_of(site, "9.1.0", BUSYBOX), status=HALTED)  # It needs no library.
+    assert "conclave-master does not start" in output and "runs 9.0.1 again" in output, output
+    site.cli("operation", "cancel")
+    site.await_health()
+    assert rpm_versions(site) == {"9.0.1"} and site.tasks() == tasks
+
+
+RPM = [an_rpm_upgrade_needs_the_installed_package_once, a_broken_rpm_is_rolled_back_and_a_deb_is_rejected]
 SHORT = [a_roll_reboots_only_the_host_that_needs_it, an_upgrade_restarts_no_task]
 LONG = [
     a_roll_reboots_every_host_without_a_failed_request_or_an_alert,
@@ -264,25 +296,41 @@ LONG = [
     a_failing_command_halts_and_a_resume_continues,
     a_command_that_hangs_is_stopped,
     a_host_that_never_returns_halts_the_roll,
-    a_roll_survives_a_killed_leader_at_each_step,
     a_roll_waits_for_work_that_cannot_be_repeated,
     a_long_grace_period_does_not_halt_a_roll,
     a_schedule_repeats_a_roll_until_its_author_loses_admin,
     a_host_with_only_a_master_opts_in,
-    an_upgrade_raises_the_level_on_request,
+    a_host_joins_with_its_zone,
 ]
+LAST = an_upgrade_raises_the_level_on_request  # A raised level rules out the packages of the other steps.
+
+
+def steps_named(steps: list[Step]) -> dict[str, Step]:
+    return {step.__name__: step for step in steps}
+
+
+def steps_choose(words: list[str]) -> dict[str, Step]:
+    if words in (["--short"], ["--rpm"]):
+        return steps_named(SHORT if words == ["--short"] else RPM)
+    steps = steps_named(LONG) | trials() | steps_named([LAST])
+    for word in words:
+        if not any(name.startswith(word) for name in steps):
+            sys.exit(f"no step begins with '{word}'; the steps are: {' '.join(steps)}")
+    return {name: step for word in words or [""] for name, step in steps.items() if name.startswith(word)}
 
 
 def main() -> int:
     need_root("upkeep", "hosts of its own")
-    root = stack_host_root()
-    enclose()
     words = sys.argv[1:]
-    is_short = words == ["--short"]
-    steps = SHORT if is_short else [globals()[word] for word in words] or LONG
+    steps, is_short, is_rpm = steps_choose(words), words == ["--short"], words == ["--rpm"]
+    root = stack_host_root("rpm") if is_rpm else stack_host_root()
+    enclose()
+    if not is_short:
+        cpu_weight_set()
+    masters, hosts = (1, 2) if is_short else (3, 4)
     where = TOP / "build" / f"upkeep-run-{os.urandom(3).hex()}"
-    with Site(where, root, masters=1 if is_short else 3, hosts=2 if is_short else 4) as site:
-        status = run([(step.__name__, lambda step=step: step(site)) for step in steps], story=True)
+    with Site(where, root, masters, hosts, "rpm" if is_rpm else "deb") as site:
+        status = run([(name, functools.partial(step, site)) for name, step in steps.items()], story=True)
         for host in site.hosts.running() if status else []:
             report = "journalctl -t conclave-host-step; conclave operation show; conclave status; conclave events"
             (where / f"{host.name}.journal").write_text(host.journal() + host.sh(report, None))

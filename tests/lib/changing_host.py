@@ -13,11 +13,19 @@ from operating_manual import ENVIRONMENT
 
 PATIENCE = 120
 DOCKER_NEEDS = "runc", "iptables", "containernetworking-plugins"
+# Debian's libraries are not in rpm's database, so an empty package provides them.
+INSTALL_RPM = r"""
+    printf '%s\n' 'Name: debian' 'Version: 1' 'Release: 1' 'Summary: none' 'License: none' >debian.spec
+    rpm --query --requires --package conclave.rpm | grep -Ev '^(rpmlib|config)' | sed 's/^/Provides: /' >>debian.spec
+    printf '%s\n' %description %files >>debian.spec
+    rpmbuild -bb debian.spec && rpm --install rpmbuild/RPMS/*/*.rpm conclave.rpm
+"""
 
 
-def stack_host_root() -> str:
+def stack_host_root(*more: str) -> str:
     """Call it before the test is enclosed, because the first call needs the network."""
-    return str(systemd_host.debian_root("crun", "nftables", "wireguard-go", "needrestart", "skopeo", *DOCKER_NEEDS))
+    packages = "crun", "nftables", "wireguard-go", "needrestart", "skopeo", *DOCKER_NEEDS, *more
+    return str(systemd_host.debian_root(*packages))
 
 
 class ChangingHost(systemd_host.SystemdHost):
@@ -59,8 +67,8 @@ class ChangingHost(systemd_host.SystemdHost):
         self.address = address
 
     def install(self, package: pathlib.Path) -> None:
-        shutil.copy(package, self.path("/root/conclave.deb"))
-        self.sh("dpkg --install conclave.deb && rm conclave.deb")
+        shutil.copy(package, self.path(f"/root/conclave{package.suffix}"))
+        self.sh(INSTALL_RPM if package.suffix == ".rpm" else "dpkg --install conclave.deb && rm conclave.deb")
 
     def sh(self, line: str, status: int | None = 0) -> str:
         done = self.run(*ENVIRONMENT, "bash", "-c", f"cd; exec 2>&1; {line}", timeout=2 * PATIENCE)

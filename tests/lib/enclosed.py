@@ -10,6 +10,7 @@ import sys
 import time
 
 INSIDE = "CONCLAVE_TEST_GROUPS"
+CPU_WEIGHT = 20  # in processes; a cluster has about that many busy ones
 
 # The shell stays: the first process of a PID namespace reaps what others leave behind.
 ENTER = """
@@ -61,6 +62,14 @@ def remove_group(directory: pathlib.Path) -> None:
 def groups() -> list:
     """The directories of the test's own control groups, one a hierarchy."""
     return [pathlib.Path(one) for one in os.environ[INSIDE].split()]
+
+
+def cpu_weight_set() -> None:
+    """A campaign has its own cgroup. On a busy machine, all of it would otherwise get the share of one process."""
+    for group in groups():
+        for name, default in ("cpu.shares", 1024), ("cpu.weight", 100):
+            if (group / name).exists():
+                (group / name).write_text(str(CPU_WEIGHT * default))
 
 
 def enclose() -> None:

@@ -19,6 +19,7 @@ from images import tool
 from systemd_host import package
 from testbed import ANY, Testbed, until
 from testbed.packaged import Packaged, PackagedHost
+from webhook_receiver import Receiver
 
 WEB_PORT = 8080
 STACK = f"""
@@ -50,18 +51,22 @@ class UpkeepSite(Testbed):
 
     command_timeout = 10 * PATIENCE
 
-    def __init__(self, where: pathlib.Path, root: str, masters: int, hosts: int):
+    def __init__(self, where: pathlib.Path, root: str, masters: int, hosts: int, suffix: str = "deb"):
         names = [f"h{number}" for number in range(1, hosts + 1)]
-        super().__init__(where, masters, hosts, hosts=functools.partial(Packaged, root=root, names=names))
+        backend = functools.partial(Packaged, root=root, names=names, suffix=suffix)
+        super().__init__(where, masters, hosts, hosts=backend)
         self.stays_off: set[str] = set()
         self.reboots: list[str] = []
         self.most_hosts_off = 0
-        self._stopping = threading.Event()
+        self._stopping, self._power = threading.Event(), threading.Lock()
         self._firmware = threading.Thread(target=self._boot_rebooted_hosts)
 
     def start(self) -> None:
         super().start()
         self._firmware.start()
+        self.alerts = Receiver("10.0.0.254")
+        self.cli("config", "set", "webhook_url", self.alerts.url("hook"))
+        self.alerts.hears("test", "webhook", "")
 
     def stop(self) -> None:
         self._stopping.set()
@@ -75,12 +80,30 @@ class UpkeepSite(Testbed):
         while not self._stopping.wait(0.1):
             self.most_hosts_off = max(self.most_hosts_off, sum(not host.is_on() for host in self.machines))
             for host in self.machines:
-                if host.process.poll() in (-signal.SIGHUP, 128 + signal.SIGHUP) and host.pid not in handled:
-                    handled.add(host.pid)
-                    subprocess.run(["ip", "link", "delete", f"port{host.pid}"], check=False, capture_output=True)
-                    self.reboots.append(host.name)
-                    if host.name not in self.stays_off:
-                        host.boot(host.address)
+                with self._power:
+                    if host.process.poll() in (-signal.SIGHUP, 128 + signal.SIGHUP) and host.pid not in handled:
+                        handled.add(host.pid)
+                        self._unplug(host)
+                        self.reboots.append(host.name)
+                        if host.name not in self.stays_off:
+                            host.boot(host.address)
+
+    @staticmethod
+    def _unplug(host: PackagedHost) -> None:
+        subprocess.run(["ip", "link", "delete", f"port{host.pid}"], check=False, capture_output=True)
+
+    def cut_power(self, host: PackagedHost) -> None:
+        """This also works for a host that is rebooting."""
+        with self._power:
+            self.stays_off.add(host.name)
+            self._unplug(host)
+            with contextlib.suppress(ProcessLookupError):
+                host.power_cut()
+
+    def restore_power(self, host: PackagedHost) -> None:
+        with self._power:
+            host.boot(host.address)
+            self.stays_off.remove(host.name)
 
     def host(self, name: str) -> PackagedHost:
         return next(host for host in self.machines if host.name == name)
@@ -102,6 +125,16 @@ class UpkeepSite(Testbed):
 
         return until(f"the operation's step is '{text}'", found, 3 * PATIENCE)
 
+    def troubles(self) -> list[str]:
+        return [post["message"] for post in self.alerts.tried(200) if post["event"] == "began"]
+
+    def runs(self, marker: str) -> dict[str, int]:
+        """How often a roll's command has appended a line to /root/MARKER, by host."""
+        return {host.name: int(host.sh(f"cat /root/{marker} 2>/dev/null | wc -l")) for host in self.machines}
+
+    def is_in_service(self) -> bool:
+        return not any(agent.get("drained") or agent.get("held_by_operation") for agent in self.json("agent", "ls"))
+
     def tasks(self) -> set[str]:
         return {task["id"] for task in self.json("task", "ls") if task["state"] == "TASK_RUNNING"}
 
@@ -115,8 +148,7 @@ class UpkeepSite(Testbed):
         shutil.rmtree(tree, ignore_errors=True)
         tool("dpkg-deb", "--raw-extract", self.where / "conclave.deb", tree)
         program, control = tree / "usr/bin/conclave", tree / "DEBIAN/control"
-        built = tool(program, "--version").split()[1].encode()
-        program.write_bytes(program.read_bytes().replace(built + b"\0", version.encode().ljust(len(built) + 1, b"\0")))
+        version_patch(program, version)
         control.write_text(re.sub(r"(?m)^Version: .*", f"Version: {version}", control.read_text()))
         change(tree)
         tool("dpkg-deb", "--root-owner-group", "-Zgzip", "-z1", "--build", tree, file)
@@ -124,6 +156,11 @@ class UpkeepSite(Testbed):
 
     def package_of(self, program: str, version: str) -> pathlib.Path:
         return package(self.where / f"conclave-{version}.deb", program, version)
+
+
+def version_patch(program: pathlib.Path, version: str) -> None:
+    built = tool(program, "--version").split()[1].encode()
+    program.write_bytes(program.read_bytes().replace(built + b"\0", version.encode().ljust(len(built) + 1, b"\0")))
 
 
 def crash_master(tree: pathlib.Path) -> None:

@@ -29,7 +29,6 @@ from traefik_program import program
 VISITOR, FLOATING = Installed.own_address, f"{NET}.100"
 HOSTS = [f"{NET}.{number}" for number in (1, 2, 3)]
 POST_S = 0.1  # the application's delay
-CPU_WEIGHT = 20  # in processes; a cluster has about that many busy ones
 LEDGER_PORT = 9000
 BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
 
@@ -158,19 +157,11 @@ class Rig(Testbed):
         self.check(not twice and not lost, f"{twice} of {len(posts)} POSTs arrived twice, and the ledger missed {lost}")
 
 
-def cpu_weight_set() -> None:
-    """The campaign has its own cgroup. On a busy machine, all of it would otherwise get the share of one process."""
-    for group in enclosed.groups():
-        for name, default in ("cpu.shares", 1024), ("cpu.weight", 100):
-            if (group / name).exists():
-                (group / name).write_text(str(CPU_WEIGHT * default))
-
-
 @contextlib.contextmanager
 def cluster(part: str, lifetime_s: int = 0) -> Iterator[Rig]:
     traefik = program()
     installed.prepare()
-    cpu_weight_set()
+    enclosed.cpu_weight_set()
     where = isolate(f"sites_{part}")
     sources = pathlib.Path(__file__).parent.glob("*.go")
     tool("env", "CGO_ENABLED=0", "go", "build", "-o", where / "traffic", *sources)

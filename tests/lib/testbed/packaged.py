@@ -26,13 +26,21 @@ class PackagedHost(ChangingHost):
 class Packaged(Backend):
     """Every host has the BusyBox image as oci:/srv/image:base, in which /busybox is the program."""
 
-    def __init__(self, layout: Layout, root: str, names: Sequence[str], settings: str = "", devices: str = ""):
+    def __init__(
+        self,
+        layout: Layout,
+        root: str,
+        names: Sequence[str],
+        settings: str = "",
+        devices: str = "",
+        suffix: str = "deb",
+    ):
         """The hosts in `names` get the addresses from 10.0.0.1 upward, and each runs an agent. If the layout has no
         masters, the test runs `init` itself. `settings` is conclave.conf, and `devices` runs before each boot."""
         super().__init__(layout)
         self.machines: list[PackagedHost] = []
         self._root, self._names, self._settings, self._devices = root, names, settings, devices
-        self._package, self._token = layout.where / "conclave.deb", ""
+        self._package, self._token = layout.where / f"conclave.{suffix}", ""
         self._masters: list[PackagedHost] = []
 
     def start(self) -> None:
