@@ -6,6 +6,7 @@ source "$CONCLAVE_TOP/tools/dev/lib.sh"
 python=(/usr/bin/python3 -B) program=conclave${CONCLAVE_MUTANT:+_mutant} arguments=("${@:2}")
 case ${1:-} in
 product | against | sites) script=$1/main.py ;;
+patch-day) script=patch_day/main.py ;;
 product-mutants) script=product/mutants.py program=conclave_mutant ;;
 snapshots) script=snapshots/consistency.py ;;
 restore-points | replica-losses | backups | log-repair) script=${1//-/_}.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;;
@@ -16,6 +17,10 @@ esac
 prepare_scripts "tests/campaigns/$script"
 bash tools/dev/deps.sh releases
 [ "${1:-}" != sites ] || bash tools/dev/deps.sh sites
+if [ "${1:-}" = patch-day ]; then
+    bash tools/dev/deps.sh tutorial
+    bash tests/clients/install.sh --client=mesos-go
+fi
 use_dev_build "$program"
 [ "${1:-}" != convert ] || bash tools/dev/release.sh 5b80e55 >/dev/null # once, before the parts run in their namespaces
 exec bash tools/dev/fixed_path.sh "${python[@]}" "tests/campaigns/$script" "${arguments[@]}"

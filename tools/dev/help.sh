@@ -62,6 +62,7 @@ Fault injection and fuzzing:
   ./dev campaign log-repair   damage the logs of stopped masters, and interrupt their repair (resumable; see --help)
   ./dev campaign backups      interrupt a backup, a prune and a restore at every step (resumable; see --help)
   ./dev campaign snapshots    check snapshots of databases under writes, on ext4 and XFS (resumable; see --help)
+  ./dev campaign patch-day    reboot, upgrade and rotate keys under traffic: roll upgrade cert key (see --help)
   ./dev campaign sites PART   judge the proxy on every host from outside: renewals power changes scale upload
   ./dev campaign convert      convert clusters created by release 5b80e55 and compare every record
   ./dev fuzz [SECONDS]        build the fuzz targets and run each for SECONDS (default: 60)
@@ -109,7 +110,6 @@ Applications and compatibility:
                                 failover          cut power to a site behind a floating IP address (see --help)
                                 address_moves     the same with a proxy on every host
                                 proxy_conversion  convert the last release's proxy under load (see --help)
-                                rotations_on_hosts  replace the CA and the keys of four hosts, under traffic
                                 upkeep            reboot and upgrade four hosts, with faults at each step
                                 tenant_nginx      run nginx as a user who is restricted to images
                                 wagtail_site      build Wagtail, serve it over HTTPS and deploy an update

@@ -129,6 +129,9 @@ func (l *load) settled(ctx context.Context, e *scheduler.Event) error {
 func main() {
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &load{http: httpcli.New(httpcli.Endpoint(endpoint(masters[0]))), live: map[string]string{}, finished: map[string]bool{}, done: cancel}
+	if user, token, found := strings.Cut(os.Getenv("CREDENTIAL"), ":"); found {
+		l.http.With(httpcli.Do(httpcli.With(httpcli.BasicAuth(user, token))))
+	}
 	id := store.NewInMemorySingleton()
 	next := func() string { l.masterN++; return endpoint(masters[l.masterN%len(masters)]) }
 	l.library = httpsched.NewCaller(l.http, httpsched.EndpointCandidates(next))
