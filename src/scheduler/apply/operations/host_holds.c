@@ -17,7 +17,7 @@ enum outcome_code holds_check(struct apply *a, const struct cluster_op *op, cons
     if (takes_more && (op->pausing || op->canceling))
         return apply_refuse(a, "The operation is being paused or canceled");
     if (step->hold != HOLD_STOPPED || (op->hold == HOLD_STOPPED && !takes_more)) return OUTCOME_OK;
-    const struct volume *volume = volume_needing_hosts(a->state, agents);
+    const struct volume *volume = volume_needing_hosts(a->state, agents, NULL);
     if (volume) return apply_refuse(a, "Volume %.64s has no current replica on another host", volume->name);
     return OUTCOME_OK;
 }

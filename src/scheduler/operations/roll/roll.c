@@ -155,6 +155,7 @@ static void wave_begin(struct roll *r) {
         op_advance(r->run, "all hosts are done");
         return;
     }
+    workloads_review(r);
     const char *obstacle = wave_choose(r, &memory_of(r)->cursor);
     if (obstacle) {
         op_wait(r->run, "%s", obstacle);

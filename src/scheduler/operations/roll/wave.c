@@ -62,10 +62,16 @@ static const char *quorum_hazard(const struct roll *r, uint64_t id) {
                : NULL;
 }
 
+static bool is_connected(void *agents, uint32_t number) {
+    return agents_here(agents, number);
+}
+
 /* An upgrade restarts only the agent, which does not interrupt replication. */
 static const char *volume_hazard(const struct roll *r, const struct op_hosts *hosts) {
     if (roll_is_upgrade(r->plan)) return NULL;
-    const struct volume *volume = volume_needing_hosts(r->state, (struct agent_set){hosts->agents, hosts->agent_count});
+    const struct agent_links links = {is_connected, r->run->parts->agents};
+    const struct volume *volume =
+        volume_needing_hosts(r->state, (struct agent_set){hosts->agents, hosts->agent_count}, &links);
     return volume ? builder_text(r->scratch, "volume %s has no current replica on another host", volume->name) : NULL;
 }
 

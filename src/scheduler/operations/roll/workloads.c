@@ -5,11 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "scheduler/agents/agents.h"
 #include "scheduler/operations/roll/plan.h"
 #include "scheduler/state/batches/batches.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/volumes/homes.h"
 #include "scheduler/state/volumes/replicas.h"
+#include "wire/health/services.h"
 
 #define PLACEMENT_MS  10000 /* a successor that has no machine after this time has nowhere to go */
 #define HAND_OVER_MS  15000 /* a volume that is not moving after this time cannot switch to its secondary */
@@ -30,14 +32,27 @@ static bool is_ignored(const struct roll *r, uint64_t service) {
     return p->n_ignored && bsearch(&service, p->ignored, p->n_ignored, sizeof service, number_order);
 }
 
-/* Counts the ready copies outside these agents, but stops at `enough`. */
-static uint32_t ready_count(const struct state *state, const struct service *service, struct agent_set except,
+/* Returns the agent of the slot's ready copy, or NULL. */
+static const struct agent *ready_agent(const struct state *state, const struct slot *slot) {
+    const struct task *copy = slot_endpoint(state, slot);
+    const struct agent *agent = copy ? state_agent(state, copy->agent) : NULL;
+    return agent && agent->status == AGENT_ACTIVE && !agent->silent ? agent : NULL;
+}
+
+static bool has_ready_copy(const struct state *state, const struct service *service) {
+    for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));)
+        if (ready_agent(state, slot)) return true;
+    return false;
+}
+
+/* Counts the ready copies outside these agents, but stops at `enough`. The log records a dead agent late, and each
+ * election restarts that wait, so a copy counts only if its agent is connected to this leader. */
+static uint32_t ready_count(const struct roll *r, const struct service *service, struct agent_set except,
                             uint32_t enough) {
     uint32_t count = 0;
     for (const struct slot *slot = NULL; count < enough && (slot = service_slot_after(service, slot));) {
-        const struct task *copy = slot_endpoint(state, slot);
-        const struct agent *agent = copy ? state_agent(state, copy->agent) : NULL;
-        count += agent && agent->status == AGENT_ACTIVE && !agent->silent && !agent_set_has(except, agent->number);
+        const struct agent *agent = ready_agent(r->state, slot);
+        count += agent && agents_here(r->run->parts->agents, agent->number) && !agent_set_has(except, agent->number);
     }
     return count;
 }
@@ -112,13 +127,32 @@ void workloads_measure(struct roll *r, uint64_t elapsed_ms) {
     for (size_t i = 0; i < r->progress->n_watched; i++) {
         const struct service *service = state_service(r->state, r->progress->watched[i]->service);
         if (!service || service->stopped || !r->progress->watched[i]->ready) continue;
-        if (ready_count(r->state, service, (struct agent_set){0}, 1)) continue;
+        if (has_ready_copy(r->state, service)) continue;
         RollDowntime *d = downtime_use(r, service->name);
         if (d) FIELD_SET(d, measured_ms, d->measured_ms + elapsed_ms);
     }
 }
 
 /* ---- before a wave ---- */
+
+/* A copy that keeps crashing is ready now and then, so it must have settled too. */
+static bool has_recovered(const struct roll *r, const struct service *service) {
+    const uint64_t now_ms = leader_cluster_ms(r->run->lead);
+    for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));)
+        if (!ready_agent(r->state, slot) || (slot->failures > 0 && now_ms < slot->ready_ms + SERVICE_SETTLED_MS))
+            return false;
+    return true;
+}
+
+void workloads_review(struct roll *r) {
+    RollProgress *p = r->progress;
+    size_t kept = 0;
+    for (size_t i = 0; i < p->n_ignored; i++) {
+        const struct service *service = state_service(r->state, p->ignored[i]);
+        if (service && !has_recovered(r, service)) p->ignored[kept++] = p->ignored[i];
+    }
+    p->n_ignored = kept;
+}
 
 void wave_services_done(struct wave_services *services) {
     bits_clear(&services->pinned);
@@ -130,10 +164,10 @@ static const char *copy_admit(const struct roll *r, const struct slot *slot, con
     const struct service *service = state_service(r->state, slot->service);
     if (service->job || service->stopped || may_go_down(r, service) || slot_endpoint(r->state, slot) != copy)
         return NULL;
-    if (r->run->hosts.agent_count > 1 && service->slot_count > 1 && !ready_count(r->state, service, held_agents(r), 1))
+    if (r->run->hosts.agent_count > 1 && service->slot_count > 1 && !ready_count(r, service, held_agents(r), 1))
         return builder_text(r->scratch, "it has the last ready copy of %s", service->name);
     if (is_global(r->state, service) || service_single(service) || !is_pinned(r->state, slot, copy)) return NULL;
-    const uint32_t ready = ready_count(r->state, service, (struct agent_set){0}, service->count);
+    const uint32_t ready = ready_count(r, service, (struct agent_set){0}, service->count);
     if (ready == service->count && !bits_has(&services->pinned, service->number)) return NULL;
     return builder_text(r->scratch, "%s has only %" PRIu32 " of %" PRIu32 " copies ready", service->name, ready,
                         service->count);
@@ -161,15 +195,16 @@ void workloads_watch(struct roll *r) {
             if (slot_of(r->state, t)) (void)bits_add(&numbers, slot_of(r->state, t)->service);
     }
     p->n_watched = 0;
-    p->watched = builder_alloc(r->scratch, ROLL_WATCHED_MAX * sizeof *p->watched);
+    /* roll_affects_service reads the list between ticks, so it must not be in the scratch arena. */
+    p->watched = builder_alloc(&r->run->arena, ROLL_WATCHED_MAX * sizeof *p->watched);
     for (uint64_t number = 0; p->n_watched < ROLL_WATCHED_MAX && (number = bits_next(&numbers, number));) {
         const struct service *service = state_service(r->state, number);
         if (service->job) continue;
         Conclave__Roll__Watched *w = p->watched[p->n_watched++] =
-            builder_message(r->scratch, &conclave__roll__watched__descriptor);
+            builder_message(&r->run->arena, &conclave__roll__watched__descriptor);
         w->service = number;
         w->version = service->version;
-        w->ready = service->cycles ? 0 : ready_count(r->state, service, (struct agent_set){0}, UINT32_MAX);
+        w->ready = service->cycles ? 0 : ready_count(r, service, (struct agent_set){0}, UINT32_MAX);
     }
     bits_clear(&numbers);
 }
@@ -220,8 +255,7 @@ static struct evacuation copy_evacuation(const struct roll *r, const struct slot
                 false, NULL};
         (void)bits_add(stuck, service->number);
     }
-    if (may_go_down(r, service) || slot_endpoint(r->state, slot) != copy ||
-        ready_count(r->state, service, held_agents(r), 1))
+    if (may_go_down(r, service) || slot_endpoint(r->state, slot) != copy || ready_count(r, service, held_agents(r), 1))
         return (struct evacuation){0};
     return (struct evacuation){
         builder_text(r->scratch, "the last ready copy of %s cannot move to another host; see conclave why %s",
@@ -320,7 +354,7 @@ const char *workloads_recovery(const struct roll *r) {
         const struct service *service = state_service(r->state, w->service);
         if (!service || service->stopped || service->version != w->version || is_ignored(r, w->service)) continue;
         const uint32_t wanted = is_global(r->state, service) || w->ready < service->count ? w->ready : service->count;
-        const uint32_t ready = ready_count(r->state, service, (struct agent_set){0}, wanted);
+        const uint32_t ready = ready_count(r, service, (struct agent_set){0}, wanted);
         if (ready < wanted)
             return builder_text(r->scratch, "%s has %" PRIu32 " of %" PRIu32 " copies ready; see conclave why %s",
                                 service->name, ready, wanted, service->name);

@@ -11,6 +11,8 @@ struct wave_services {  /* begins as all zero */
     struct bits pinned; /* services with a copy that cannot leave a host of the wave */
 };
 
+/* Stops ignoring the services that have recovered since the forecast. */
+void workloads_review(struct roll *r);
 void wave_services_done(struct wave_services *services);
 /* Decides whether the agent, which the run's hosts already include, can be part of the wave. */
 const char *workloads_admit(const struct roll *r, const struct agent *agent, struct wave_services *services);

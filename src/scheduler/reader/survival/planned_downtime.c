@@ -34,6 +34,30 @@ static const struct slot *only_machine_slot(const struct state *state, const str
     return found;
 }
 
+/* A copy that is lost with its host counts as a failure too, but says nothing about the service. */
+static bool fails_by_itself(const struct state *state, const struct slot *slot) {
+    const struct task *last = slot_end(state, slot, 0);
+    return slot->unhealthy || (slot->failures > 1 && last && last->state != TASK_LOST);
+}
+
+/* Whether each of several copies has a volume, some serve, and none fails by itself. Any problem then lies with a host.
+ * Stopping a further copy is what would break such a service, so the roll must not ignore it. */
+static bool is_sound_group(const struct state *state, const struct service *service) {
+    bool has_ready = false;
+    if (service_single(service) || state_version(state, service->version)->parsed->global) return false;
+    for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));) {
+        if (!slot_home(state, slot).volume || fails_by_itself(state, slot)) return false;
+        has_ready |= slot_endpoint(state, slot) != NULL;
+    }
+    return has_ready;
+}
+
+static bool is_complete(const struct state *state, const struct service *service) {
+    for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));)
+        if (!slot_endpoint(state, slot)) return false;
+    return true;
+}
+
 /* Returns why the copy cannot run on another machine, or NULL. */
 static const char *tie_of(struct forecaster *f, const struct slot *slot, const struct agent *agent, struct home home) {
     const struct version *version = state_version(f->state, slot->version);
@@ -83,6 +107,11 @@ static void services_forecast(struct forecaster *f, const struct view *view) {
                 unrepeatable_add(f, state_task(f->state, slot->task),
                                  builder_text(&f->arena, "the running job %s", s->name));
         if (s->job || s->stopped) continue;
+        if (is_sound_group(f->state, s)) {
+            /* The roll waits for a missing copy, so the others predict no downtime. */
+            if (is_complete(f->state, s)) service_forecast(f, s);
+            continue;
+        }
         diagnose(view, s, &budget, &d);
         /* A risk, such as incomplete failover protection, is no reason to treat a working service carelessly. */
         const bool is_broken =
