@@ -500,6 +500,13 @@ static struct made upgrade_from_level_4(struct draw *draw, const struct state *s
 }
 #endif
 
+#if STATE_LEVEL_MAX >= 6
+#include "certificate_random.h"
+#include "cluster_op_random.h"
+#include "deployment_random.h"
+#include "key_random.h"
+#endif
+
 /* Most histories are short, because in a long one all agents are given up sooner or later. */
 static const struct subject {
     struct made (*next)(struct draw *draw, const struct state *state);
@@ -539,10 +546,17 @@ static const struct subject {
     {upgrade_from_level_4, 1, 3000},
     {batch_random, 4, 1000},
 #endif
+#if STATE_LEVEL_MAX >= 6
+    {cluster_op_random, 4, 3000},
+    {key_random, 2, 3000},
+    {certificate_random, 2, 2000},
+    {deployment_random, 2, 3000},
+#endif
 };
 
-#define SUBJECTS        (sizeof subjects / sizeof *subjects)
-#define NEWEST_SUBJECTS 7 /* The last ones, which must cover the newest level on their own. */
+#define SUBJECTS (sizeof subjects / sizeof *subjects)
+/* The last ones, which must cover the newest level on their own. */
+#define NEWEST_SUBJECTS (STATE_LEVEL_MAX >= 6 ? 4 : 7)
 
 static void snapshot_put(enum log_item_kind kind, const struct state *state) {
     struct buf bytes;

@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "base/rng.h"
+#include "cluster_op_random.h"
+#include "scheduler/state/operations/cluster_ops.h"
 #include "service_random.h"
 #include "state_world.h"
 
@@ -177,6 +179,23 @@ static uint32_t agent_to_give_up(const struct state *state) {
     return 0;
 }
 
+/* Applies the command that `w` has just applied, and compares the results. */
+static void follower_apply(struct world *follower, const struct world *w, struct made command) {
+    follower->index++;
+    assert_int_equal(
+        made_apply(follower->state, follower->index, 0, command, follower->outcome, &follower->effects, &follower->err),
+        0);
+    assert_int_equal(follower->outcome->code, w->outcome->code);
+    assert_int_equal(follower->effects.count, w->effects.count);
+    assert_true(hash128_equal(state_hash(follower->state), state_hash(w->state)));
+    if (w->index % 977 == 0) { /* the follower goes on from a snapshot of itself */
+        struct state *next = restored(follower->state);
+        snapshot_same(next, w->state);
+        state_free(follower->state);
+        follower->state = next;
+    }
+}
+
 static void a_random_history_keeps_every_invariant_and_replicas_agree(void **unused) {
     (void)unused;
     uint64_t seed = number_of("STATE_RANDOM_SEED", 20261123), steps = number_of("STATE_RANDOM_STEPS", 200000);
@@ -194,21 +213,33 @@ static void a_random_history_keeps_every_invariant_and_replicas_agree(void **unu
         w.checked = step < 40000 || step % 100 == 0;
         assert_int_equal(world_try(&w, command), 0);
         coverage_note(&coverage, &w);
-        follower.index++;
-        assert_int_equal(
-            made_apply(follower.state, follower.index, 0, command, follower.outcome, &follower.effects, &follower.err),
-            0);
-        assert_int_equal(follower.outcome->code, w.outcome->code);
-        assert_int_equal(follower.effects.count, w.effects.count);
-        assert_true(hash128_equal(state_hash(follower.state), state_hash(w.state)));
-        if (step % 977 == 0) { /* the follower goes on from a snapshot of itself */
-            struct state *next = restored(follower.state);
-            snapshot_same(next, w.state);
-            state_free(follower.state);
-            follower.state = next;
-        }
+        follower_apply(&follower, &w, command);
     }
     coverage_check(&w, &coverage);
+    world_close(&follower);
+    world_close(&w);
+}
+
+static void operations_keep_every_invariant_in_replicas_and_snapshots(void **unused) {
+    (void)unused;
+    struct rng rng;
+    struct world w, follower;
+    struct sliced sliced = {0};
+    struct draw draw = {.below = below, .ctx = &rng, .cluster_ms = 1000};
+    unsigned holds[HOLD_STOPPED + 1] = {0};
+    rng_seed(&rng, number_of("STATE_RANDOM_SEED", 20270108));
+    world_open(&w);
+    world_open(&follower);
+    for (unsigned step = 0; step < 8000 || sliced.active; step++) {
+        sliced_step(&sliced, w.state, &rng);
+        struct made command = cluster_op_random(&draw, w.state);
+        assert_int_equal(world_try(&w, command), 0);
+        follower_apply(&follower, &w, command);
+        if (state_op_running(w.state)) holds[state_op_running(w.state)->hold]++;
+    }
+    for (unsigned hold = HOLD_NONE; hold <= HOLD_STOPPED; hold++)
+        assert_true(holds[hold] > 20);
+    assert_true(sliced.with_changes > 0);
     world_close(&follower);
     world_close(&w);
 }
@@ -252,6 +283,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_random_history_keeps_every_invariant_and_replicas_agree),
         cmocka_unit_test(a_snapshot_in_slices_is_the_state_when_it_began),
+        cmocka_unit_test(operations_keep_every_invariant_in_replicas_and_snapshots),
         cmocka_unit_test(a_damaged_snapshot_is_refused_and_changes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
