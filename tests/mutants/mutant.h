@@ -256,6 +256,35 @@
     X(CLAIM_UNCHECKED, "claim-unchecked", "a damaged node votes for any candidate")                                    \
     X(CHAIN_BY_INDEX, "chain-by-index", "entries are adopted by index, without matching terms")                        \
     X(BASE_IGNORED, "base-ignored", "a start reads the segments that a repair has replaced")                           \
+    X(QUORUM_UNCHECKED, "quorum-unchecked", "a roll takes a voter whatever the health of the others")                  \
+    X(MASTERS_TOGETHER, "masters-together", "a wave has the hosts of two masters")                                     \
+    X(REPLICAS_UNCHECKED, "replicas-unchecked", "a roll takes a host whatever the state of its volumes")               \
+    X(ORDER_UNCHECKED, "order-unchecked", "the hazards are not checked again before an order")                         \
+    X(REPORT_ONLY_IGNORED, "report-only-ignored", "a host starts a step that it should only report on")                \
+    X(COPIES_UNCHECKED, "copies-unchecked", "a wave is chosen without regard to its services")                         \
+    X(LINKS_ASSUMED, "links-assumed", "a copy counts as ready although its agent is not connected")                    \
+    X(ABSENCE_IS_FAILURE, "absence-is-failure", "a roll ignores a service that lacks a copy only because of a host")   \
+    X(DRAIN_UNAWAITED, "drain-unawaited", "tasks are stopped before their replacements run")                           \
+    X(RECOVERY_UNAWAITED, "recovery-unawaited", "a wave ends before its services have recovered")                      \
+    X(RETURN_UNAWAITED, "return-unawaited", "a wave ends although its host is not responding")                         \
+    X(ZONES_MIXED, "zones-mixed", "a wave has workers of several zones")                                               \
+    X(FIRST_WAVE_WIDE, "first-wave-wide", "the first wave has several hosts")                                          \
+    X(LEADERSHIP_KEPT, "leadership-kept", "the leader restarts its own host")                                          \
+    X(VOTERS_UNGUARDED, "voters-unguarded", "a voter can be demoted while another one is held")                        \
+    X(CHECK_SKIPPED, "check-skipped", "a roll begins without checking its hosts")                                      \
+    X(FAILURE_IGNORED, "failure-ignored", "a failed step does not halt the operation")                                 \
+    X(ID_PER_TERM, "id-per-term", "each leader gives the same step a new ID")                                          \
+    X(SUCCESS_FORGOTTEN, "success-forgotten", "a resume repeats the command where it has succeeded")                   \
+    X(BLIND_CONFIRMATION, "blind-confirmation", "a new version is confirmed although it does not work")                \
+    X(PAUSE_IGNORED, "pause-ignored", "a pause has no effect while hosts are held")                                    \
+    X(CANCEL_IGNORED, "cancel-ignored", "a cancel has no effect while hosts are held")                                 \
+    X(DRAIN_LEFT, "drain-left", "a released host stays drained")                                                       \
+    X(STALE_STEP_APPLIED, "stale-step-applied", "apply takes a step with an old number")                               \
+    X(LATE_HOLD_APPLIED, "late-hold-applied", "apply lets a pausing operation take further hosts")                     \
+    X(LAST_REPLICA_APPLIED, "last-replica-applied", "apply lets a step stop every replica of a volume")                \
+    X(SECOND_OP_BEGINS, "second-op-begins", "apply starts an operation beside a running one")                          \
+    X(LOSSES_UNASKED, "losses-unasked", "a host removal does not ask about new losses")                                \
+    X(REMOVAL_FORCED, "removal-forced", "a host removal takes a vote without the membership guard")                    \
     X(HOME_IGNORED, "home-ignored", "a copy starts on any machine, wherever its volume is")                            \
     X(HOME_EARLY, "home-early", "a move changes the home before the copy is whole")                                    \
     X(SEAL_UNAWAITED, "seal-unawaited", "a moved volume is used while its old directory could still launch")           \

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """./dev sim: the face of conclave_sim.
 
-  --seeds A..B --voters N --mode a..p|all    a range, in pieces, on --jobs processes; what the results file has already
+  --seeds A..B --voters N --mode a..q|all    a range, in pieces, on --jobs processes; what the results file has already
                                              for this build is not run again
   --seed N ...                               one seed; --trace, --keep LIST, --shrink go to conclave_sim
   --mutants                                  every planted bug at its known seed; if that is green, until its first red
@@ -24,7 +24,7 @@ TOP = os.environ.get("CONCLAVE_TOP") or os.path.dirname(os.path.dirname(os.path.
 SIM = os.environ.get("CONCLAVE_SIM") or os.path.join(TOP, "build/dev/conclave_sim")
 MODES = {"a": "islands", "b": "mix", "c": "hammer", "d": "tasks", "e": "services", "f": "volumes", "g": "batches",
          "h": "leases", "i": "health", "j": "overload", "k": "revisions", "l": "failover", "m": "undo",
-         "n": "backups", "o": "voters", "p": "damage"}
+         "n": "backups", "o": "voters", "p": "damage", "q": "operations"}
 SHARE_MIN, SHARE_SEEDS = 0.01, 200  # a kind of fault must strike so many, judged from so many seeds on
 INVALID_MAX = 0.05
 GATE_VALID = 10000
@@ -71,6 +71,14 @@ PLACEMENT = {"zones-ignored", "zone-guessed", "steady-unawaited", "failure-unawa
 HUNT_DAMAGE = [("p", 3, 2), ("p", 5, 1)]
 DAMAGE = {"proof-ignored", "proof-unsynced", "term-kept", "extent-forgotten", "silence-ignored", "better-log-ignored",
           "claim-unchecked", "chain-by-index"}
+HUNT_OPERATIONS = [("q", 3, 2), ("q", 5, 1)]
+OPERATIONS = {"quorum-unchecked", "masters-together", "replicas-unchecked", "order-unchecked", "report-only-ignored",
+              "copies-unchecked", "drain-unawaited", "recovery-unawaited", "return-unawaited", "zones-mixed",
+              "first-wave-wide", "leadership-kept", "voters-unguarded", "check-skipped", "failure-ignored",
+              "id-per-term", "success-forgotten", "blind-confirmation", "pause-ignored", "cancel-ignored", "drain-left",
+              "stale-step-applied", "late-hold-applied", "last-replica-applied", "second-op-begins", "losses-unasked",
+              "removal-forced",
+              "links-assumed", "absence-is-failure"}
 HUNT_FAILOVER = [("l", 3, 1)]
 FAILOVER = {"room-assumed", "volume-assumed", "image-assumed", "first-sync-protects", "first-sync-pages",
             "risk-only-noted"}
@@ -306,7 +314,7 @@ def hunt(mutant, seeds):
     """The first red seed within so many, or None: (how many were run, mode, voters, verdict)."""
     special = ((TASKS, HUNT_TASKS), (SERVICES, HUNT_SERVICES), (VOLUMES, HUNT_VOLUMES), (BATCHES, HUNT_BATCHES),
                (LEASES, HUNT_LEASES), (HEALTH, HUNT_HEALTH), (OVERLOAD, HUNT_OVERLOAD), (REVISIONS, HUNT_REVISIONS),
-               (PLACEMENT | SCRUB, HUNT_VOTERS),
+               (PLACEMENT | SCRUB, HUNT_VOTERS), (OPERATIONS, HUNT_OPERATIONS),
                (DAMAGE, HUNT_DAMAGE), (FAILOVER, HUNT_FAILOVER), (UNDO, HUNT_UNDO), (BACKUPS, HUNT_BACKUPS))
     plan = next((plan for names, plan in special if mutant in names), HUNT)
     run, parts = 0, sum(share for _, _, share in plan)

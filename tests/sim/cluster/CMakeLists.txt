@@ -11,6 +11,8 @@ add_library(conclave_cluster OBJECT agent.c cluster.c client.c copies.c exchange
   voters/placement.c voters/placement_judge.c voters/mutants_voters.c
   voters/rot.c voters/mutants_scrub.c
   damage/disasters.c damage/faults.c damage/mutants_repair.c
+  operations/upkeep.c operations/runner.c operations/faults.c operations/oracle.c
+  operations/forecast.c operations/mutants_operations.c operations/mutants_apply.c
   failover.c failover_images.c failover_volumes.c failover_workload.c mutants_failover.c
   revisions_judge.c revisions_owner.c mutants_revisions.c
   undo_agent.c undo_judge.c undo_owner.c mutants_undo.c
@@ -37,6 +39,11 @@ foreach(symbol store_append store_truncate store_set_vote store_bootstrap store_
                member_change_check member_change_ask agents_here_set # likewise
                container_dir_text question_is_short # failover_images.c, failover.c
                contention_judge image_judge risk_of room_search successor_wait # mutants_failover.c
+               wave_choose wave_work wave_hazard host_fault host_ask hosts_check inbox_take # operations/
+               workloads_admit workloads_evacuation workloads_recovery volume_needing_hosts # likewise
+               holds_check op_begin_is_blocked apply_cluster_op_step apply_cluster_op_control apply_drain_end # likewise
+               state_op_holding_master planned_work_check removal_survey departure_advance # likewise
+               roll_forecast_ask roll_forecast_take agents_here reader_forget reader_answer_release # likewise
                write_window_admits # mutants_overload.c
                replica_change voter_policy_next voter_policy_fatal_zone # voters/
                tracker_observe tracker_changes leader_gap_report incidents_group # incidents/
@@ -133,6 +140,11 @@ set_tests_properties(sim_o_3 sim_o_5 PROPERTIES LABELS sim TIMEOUT 400)
 add_test(NAME sim_p_3 COMMAND conclave_sim --seeds 1..30 --mode p --voters 3)
 add_test(NAME sim_p_5 COMMAND conclave_sim --seeds 1..8 --mode p --voters 5)
 set_tests_properties(sim_p_3 sim_p_5 PROPERTIES LABELS sim TIMEOUT 400)
+
+# Rolls, upgrades and host removals.
+add_test(NAME sim_q_3 COMMAND conclave_sim --seeds 1..12 --mode q --voters 3)
+add_test(NAME sim_q_5 COMMAND conclave_sim --seeds 1..4 --mode q --voters 5)
+set_tests_properties(sim_q_3 sim_q_5 PROPERTIES LABELS sim TIMEOUT 400)
 
 # Every mutant at its known seed (tests/mutants/seeds.tsv).
 add_test(NAME sim_mutants COMMAND python3 -B "${PROJECT_SOURCE_DIR}/tools/dev/sim.py" --mutants)

@@ -11,6 +11,7 @@
 #include "base/ipv4.h"
 #include "base/rng.h"
 #include "copies.h"
+#include "operations/upkeep.h"
 
 #define TASKS_MAX 24
 #define KEPT_MAX  4
@@ -151,6 +152,7 @@ static void ends(struct sim_agent *a, const char *why) {
     struct machine *m = world_machine(shim_host);
     if (a->stopping) return;
     a->stopping = true;
+    if (m->h->c->upkeep != NULL && upkeep_agent_retire(m)) return;
     cluster_red(m->h->c, "agent-ends", "agent %s ends by itself: %s", m->h->name, why);
     world_soon(m->h, 1, end_now, m);
 }
@@ -278,6 +280,7 @@ static void configure(struct sim_agent *a, const struct machine *m) {
                                         .offered = &a->offered,
                                         .containment = &a->containment,
                                         .tasks_max = (uint32_t)config->tasks_max};
+    if (c->upkeep != NULL) upkeep_agent_configure(m, &a->profile);
     random_bytes(&a->profile.process, sizeof a->profile.process);
 }
 
@@ -318,7 +321,8 @@ static int parts_open(struct sim_agent *a, struct machine *m, struct err *err) {
                                           .profile = &a->profile,
                                           .masters = a->config.masters,
                                           .master_n = a->config.master_n,
-                                          .on_other_frame = agent_jobs_take,
+                                          .on_other_frame =
+                                              m->h->c->upkeep != NULL ? upkeep_order_take : agent_jobs_take,
                                           .on_gone = on_gone,
                                           .on_fatal = on_masters_fatal,
                                           .ctx = a};

@@ -51,7 +51,9 @@
 #define WALL_BEGIN_MS   UINT64_C(1700000000000)
 #define AGENTS_MAX      4u
 #define FRAMEWORKS_MAX  3u
-#define MACHINES_MAX    (HOSTS_MAX + AGENTS_MAX + FRAMEWORKS_MAX)
+#define EXTRA_PLACE     (HOSTS_MAX + AGENTS_MAX + FRAMEWORKS_MAX) /* of the further agents that only mode q has */
+#define ALL_AGENTS_MAX  8u
+#define MACHINES_MAX    (EXTRA_PLACE + ALL_AGENTS_MAX - AGENTS_MAX)
 #define HASHES          1024u
 #define CLUSTER_ID      "0123456789abcdef" /* 16 bytes */
 
@@ -79,7 +81,8 @@ enum mode {
     MODE_UNDO,
     MODE_BACKUPS,
     MODE_VOTERS,
-    MODE_DAMAGE
+    MODE_DAMAGE,
+    MODE_OPERATIONS
 };
 
 /* X(NAME, "name in figures", modes that have it): what a seed was struck by. */
@@ -98,6 +101,7 @@ enum mode {
 #define IN_N 8192u
 #define IN_O 16384u
 #define IN_P 32768u
+#define IN_Q 65536u
 #define IN_D (8u | IN_E | IN_F | IN_G | IN_H) /* modes e to h have all faults of mode d */
 #define STRIKES(X)                                                                                                     \
     X(ISLAND, "island", IN_A | IN_B | IN_C | IN_D)                                                                     \
@@ -223,6 +227,38 @@ enum mode {
     X(DAMAGED_MAJORITY, "damaged-majority", IN_P)                                                                      \
     X(DAMAGED_ALL, "damaged-all", IN_P)                                                                                \
     X(LOSS_ACCEPTED, "loss-accepted", IN_P)                                                                            \
+    /* the next two groups are in the order of a roll's phases */                                                      \
+    X(LEADER_AT_CHECK, "leader-at-check", IN_Q)                                                                        \
+    X(LEADER_AT_SELECT, "leader-at-select", IN_Q)                                                                      \
+    X(LEADER_AT_EVACUATE, "leader-at-evacuate", IN_Q)                                                                  \
+    X(LEADER_AT_STOP, "leader-at-stop", IN_Q)                                                                          \
+    X(LEADER_AT_RUN, "leader-at-run", IN_Q)                                                                            \
+    X(LEADER_AT_REBOOT, "leader-at-reboot", IN_Q)                                                                      \
+    X(LEADER_AT_RETURN, "leader-at-return", IN_Q)                                                                      \
+    X(LEADER_AT_FINISH, "leader-at-finish", IN_Q)                                                                      \
+    X(HOST_AT_CHECK, "host-at-check", IN_Q)                                                                            \
+    X(HOST_AT_SELECT, "host-at-select", IN_Q)                                                                          \
+    X(HOST_AT_EVACUATE, "host-at-evacuate", IN_Q)                                                                      \
+    X(HOST_AT_STOP, "host-at-stop", IN_Q)                                                                              \
+    X(HOST_AT_RUN, "host-at-run", IN_Q)                                                                                \
+    X(HOST_AT_REBOOT, "host-at-reboot", IN_Q)                                                                          \
+    X(HOST_AT_RETURN, "host-at-return", IN_Q)                                                                          \
+    X(HOST_AT_FINISH, "host-at-finish", IN_Q)                                                                          \
+    X(SECOND_HOST, "second-host", IN_Q)                                                                                \
+    X(REMOVAL_FAULT, "removal-fault", IN_Q)                                                                            \
+    X(QUORUM_WAITS, "quorum-waits", IN_Q)                                                                              \
+    X(REPLICA_WAITS, "replica-waits", IN_Q)                                                                            \
+    X(COPY_WAITS, "copy-waits", IN_Q)                                                                                  \
+    X(ORDER_WITHHELD, "order-withheld", IN_Q)                                                                          \
+    X(WIDE_WAVE, "wide-wave", IN_Q)                                                                                    \
+    X(STEP_FAILED, "step-failed", IN_Q)                                                                                \
+    X(PAUSED, "paused", IN_Q)                                                                                          \
+    X(HALTED, "halted", IN_Q)                                                                                          \
+    X(CANCELED, "canceled", IN_Q)                                                                                      \
+    X(ROLLED, "rolled", IN_Q)                                                                                          \
+    X(UPGRADED, "upgraded", IN_Q)                                                                                      \
+    X(ROLLED_BACK, "rolled-back", IN_Q)                                                                                \
+    X(REMOVED, "removed", IN_Q)                                                                                        \
     X(BUSY, "busy", IN_I)                                                                                              \
     X(LEARNER, "learner", IN_I)                                                                                        \
     X(TRIED_HEALTHY, "tried-healthy", IN_I)                                                                            \
@@ -455,8 +491,9 @@ struct cluster {
     uint32_t faults; /* numbers given out */
 
     struct world *world;           /* mode d: agents and frameworks; NULL: none */
-    struct health_run *health;     /* NULL except in modes i, j, l and o */
-    struct failover_run *failover; /* NULL except in mode l */
+    struct health_run *health;     /* NULL except in modes i, j, l, o and q */
+    struct failover_run *failover; /* NULL except in modes l and q */
+    struct upkeep *upkeep;         /* NULL except in mode q */
 };
 
 static inline bool cluster_keeps_points(const struct cluster *c) {

@@ -9,6 +9,7 @@
 #include "net/http.h"
 #include "net/http_guard.h"
 #include "net/http_overlap.h"
+#include "net/http_share.h"
 #include "world.h"
 
 struct http_server {
@@ -25,6 +26,7 @@ struct http_exchange {
     struct http_field fields[5];
     char stream_id[STREAM_ID_BYTES];
     struct exchange_request head;
+    char path[sizeof((struct exchange_request *)NULL)->path];
     uint8_t *body;
     uint64_t id;
     bool asked; /* the request was handed out */
@@ -38,6 +40,7 @@ struct http_exchange {
 };
 
 static void exchange_free(struct http_exchange *x) {
+    free(x->request.note);
     free(x->body);
     free(x);
 }
@@ -65,15 +68,20 @@ static void on_message(void *ctx, uint16_t type, const uint8_t *data, size_t len
     x->body = malloc(len);
     CHECK(x->body != NULL);
     memcpy(x->body, data + head_len, len - head_len);
-    x->fields[0] = (struct http_field){"Host", "10.0.0.1:5050"};
+    /* In a cluster without users, only the admin socket controls operations. */
+    const bool is_local = shim_host->c->upkeep != NULL && pipe_peer(x->pipe)->runs == RUNS_FRAMEWORK;
+    x->fields[0] = (struct http_field){"Host", is_local ? "localhost" : "10.0.0.1:5050"};
     x->fields[1] = (struct http_field){"Content-Type", media_type};
     x->fields[2] = (struct http_field){"Accept", media_type};
     x->fields[3] = (struct http_field){"Mesos-Stream-Id", x->stream_id};
+    const size_t path_len = strcspn(x->head.path, "?");
+    snprintf(x->path, sizeof x->path, "%.*s", (int)path_len, x->head.path);
     x->request = (struct http_request){.exchange = x,
                                        .method = x->head.method,
                                        .target = x->head.path,
-                                       .path = x->head.path,
-                                       .query = "",
+                                       .path = x->path,
+                                       .query = x->head.path + path_len + (x->head.path[path_len] == '?'),
+                                       .local = is_local,
                                        .fields = x->fields,
                                        .field_n = x->stream_id[0] != '\0' ? 4 : 3,
                                        .body = x->body,
@@ -136,6 +144,15 @@ int http_server_open(struct net *net, const struct address *address, const struc
 /* Each request here has a connection of its own, so none overlaps another. */
 void http_server_overlap(struct http_server *server, bool (*may)(const struct http_request *request)) {
     (void)server, (void)may;
+}
+
+void *http_request_note(const struct http_request *request, size_t size) {
+    return request->exchange->request.note = malloc(size);
+}
+
+/* Only administrators are identified here, and they have no limits. */
+void http_share_assign(struct http_exchange *x, uint64_t owner) {
+    (void)x, (void)owner;
 }
 
 void http_overlap(struct http_exchange *x) {

@@ -52,6 +52,7 @@ enum start_verdict failover_task_start(struct machine *m, const char *task_id) {
     do
         CHECK(task-- > run->launches);
     while (task->machine != m || strcmp(task->id, task_id) != 0);
+    if (cluster_ms(m->h->c) < disk_of(m)->starts_ms) return START_LATER;
     enum start_verdict verdict = failover_image_prepare(m, task);
     return verdict == START_NOW && !volume_allows(task) ? START_LATER : verdict;
 }

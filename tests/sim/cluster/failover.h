@@ -63,6 +63,7 @@ struct machine_disk {
     struct replica_side sides[MACHINE_VOLUMES];
     bool has_image[FAILOVER_IMAGES];
     unsigned image_holds[FAILOVER_IMAGES]; /* by finished pull requests of the running agent */
+    uint64_t starts_ms;                    /* no task starts before this time */
 };
 
 struct launched_task { /* what a task needs before its command can run */
@@ -79,7 +80,7 @@ struct failover_run {
     bool registry_down;
     struct promised_stack stacks[FAILOVER_STACKS];
     unsigned stack_count, tenant_count;
-    struct machine_disk disks[AGENTS_MAX];
+    struct machine_disk disks[ALL_AGENTS_MAX];
     struct launched_task launches[FAILOVER_LAUNCHES];
     unsigned launch_count;
 };
@@ -100,6 +101,7 @@ enum start_verdict failover_task_start(struct machine *m, const char *task_id);
 /* ---- failover_workload.c ---- */
 
 void failover_machine_size(struct cluster *c, struct resources *ret);
+void failover_service_put(struct cluster *c, const char *role, const struct promised_service *s);
 void failover_workload_deploy(struct cluster *c);
 void failover_workload_change(struct cluster *c);
 

@@ -40,7 +40,7 @@ static void key_add(struct promised_service *s, const char *fmt, ...) {
     va_end(ap);
 }
 
-static void service_put(struct cluster *c, const char *role, const struct promised_service *s) {
+void failover_service_put(struct cluster *c, const char *role, const struct promised_service *s) {
     char text[sizeof s->keys + 100];
     ProtobufCMessage *spec = NULL;
     int len = snprintf(text, sizeof text, "{'command':'v%u','user':'root'%s}", s->version, s->keys);
@@ -101,7 +101,7 @@ static void stack_deploy(struct cluster *c) {
     for (uint64_t n = nemesis_pick(c, 1, number == 0 ? STACK_SERVICES : 3); n > 0; n--)
         service_draw(c, stack, (int)(number * STACK_SERVICES + stack->count));
     for (unsigned i = 0; i < stack->count; i++)
-        service_put(c, stack->name, &stack->services[i]);
+        failover_service_put(c, stack->name, &stack->services[i]);
 }
 
 /* ---- other tenants ---- */
@@ -136,7 +136,7 @@ static void tenant_add(struct cluster *c) {
     if (kind == 1) key_add(&s, ",'volumes':['%s_data:/data']", s.name);
     if (kind == 2) key_add(&s, ",'constraints':['node.id == %s']", work_agent_id(machine_pick(c)->work));
     if (kind >= 4) s.copies = (unsigned)nemesis_pick(c, 2, 4);
-    service_put(c, "team", &s);
+    failover_service_put(c, "team", &s);
 }
 
 static void tenants_add(struct cluster *c, unsigned most) {
@@ -157,7 +157,7 @@ void failover_workload_change(struct cluster *c) {
     if (nemesis_one_in(c, 2)) {
         s->version++;
         c->struck[STRIKE_UPDATED] = true;
-        service_put(c, stack->name, s);
+        failover_service_put(c, stack->name, s);
     }
     if (has_defect(c, 6)) {
         c->struck[STRIKE_DRAIN] = true;

@@ -127,7 +127,7 @@ static void link_keep_broken(struct cluster *c) {
 
 static void links_heal(struct cluster *c, bool all) {
     uint64_t mask = nemesis_pick(c, 0, 1u << (AGENTS_MAX + FRAMEWORKS_MAX));
-    for (unsigned place = HOSTS_MAX; place < MACHINES_MAX; place++)
+    for (unsigned place = HOSTS_MAX; place < EXTRA_PLACE; place++)
         for (unsigned i = 0; (all || (mask >> (place - HOSTS_MAX) & 1) != 0) && i < HOSTS_MAX; i++)
             c->cut[i][place] = c->cut[place][i] = false;
     link_keep_broken(c);
@@ -321,7 +321,7 @@ void world_heal(struct cluster *c) {
     struct world *w = c->world;
     w->closing = true;
     links_heal(c, true);
-    for (unsigned place = HOSTS_MAX; place < MACHINES_MAX; place++) {
+    for (unsigned place = HOSTS_MAX; place < EXTRA_PLACE; place++) {
         c->hosts[place].paused_until_us = 0;
         if (c->hosts[place].c != NULL) shim_rate(&c->hosts[place], 1000000);
     }

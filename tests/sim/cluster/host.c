@@ -14,6 +14,7 @@
 #include "batches.h"
 #include "copies.h"
 #include "kept.h"
+#include "operations/upkeep.h"
 #include "revisions.h"
 #include "stock.h"
 
@@ -190,6 +191,7 @@ static void judged_apply(void *ctx, uint64_t term, struct position at, const uin
     maintenance_judge(h);
     kept_judge(h, at, command, len);
     stock_judge(h, at, command, len);
+    if (h->c->upkeep != NULL) upkeep_command_judge(h, at);
 }
 
 static void judged_entry_applied(void *ctx, uint64_t index) {

@@ -34,8 +34,8 @@ struct options {
 
 static int usage(void) {
     fputs("usage: conclave_sim --seed N | --seeds A..B | --list-mutants\n"
-          "  --voters 3|5    --mode a..p (islands, mix, hammer, tasks, services, volumes, batches, leases, health,\n"
-          "                  overload, revisions, failover, undo, backups, voters, damage)\n"
+          "  --voters 3|5    --mode a..q (islands, mix, hammer, tasks, services, volumes, batches, leases, health,\n"
+          "                  overload, revisions, failover, undo, backups, voters, damage, operations)\n"
           "  --mutant NAME   a planted bug (guard-LETTERS: corrections off)\n"
           "  --keep N,N,..   only these faults happen (\"\": none)    --shrink  fewest faults that keep a seed red\n"
           "  --trace         every event, on stderr                 --stop    at the first red seed\n"
@@ -105,7 +105,7 @@ static bool parse_one(int c, struct options *o, bool *seed) {
         o->cfg.voters = (unsigned)n;
         return true;
     case 'm':
-        if (strlen(optarg) != 1 || *optarg < 'a' || *optarg > 'p') return false;
+        if (strlen(optarg) != 1 || *optarg < 'a' || *optarg > 'q') return false;
         o->cfg.mode = MODE_ISLANDS + (*optarg - 'a');
         return true;
     case 'o':

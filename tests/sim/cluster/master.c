@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "health.h"
+#include "operations/upkeep.h"
 #include "voters/placement.h"
 
 #define AGENT_TIMEOUT_MS     5000
@@ -45,7 +46,9 @@ int __wrap_replica_open(uv_loop_t *loop, const struct replica_config *config, co
     if (h->c->world == NULL) return __real_replica_open(loop, config, app, ret, err);
     h->scheduler = *app;
     host_judge(&judged);
-    int rc = __real_replica_open(loop, config, &judged, &h->replica, err);
+    struct replica_config installed = *config;
+    if (h->c->upkeep != NULL) upkeep_version_mark(h, installed.program_version);
+    int rc = __real_replica_open(loop, &installed, &judged, &h->replica, err);
     *ret = h->replica;
     return rc;
 }

@@ -18,6 +18,7 @@
  *   n backups   mode d with volumes that are backed up, pruned, lost and recovered (backups/offsite.h)
  *   o voters    masters that are lost and return, while the leader chooses the voters
  *   p damage    islands, and disks that lose or damage durable writes on any number of masters (damage/disasters.c)
+ *   q operations rolls, upgrades and host removals, with a fault at each step (operations/upkeep.h)
  *
  * In modes a to h masters crash, disks fail, clocks drift, and the membership changes: in a and c rarely, so that what
  * they are made for stays what they mostly do. */
@@ -34,6 +35,7 @@
 #include "failover.h"
 #include "health.h"
 #include "kept.h"
+#include "operations/upkeep.h"
 #include "overload.h"
 #include "revisions.h"
 
@@ -223,7 +225,7 @@ static void nemesis_seed(struct cluster *c) {
 static bool enough(const struct cluster *c) {
     if (c->cfg.mode == MODE_OVERLOAD) return true; /* it fails if its flood did nothing */
     if (c->cfg.mode == MODE_FAILOVER) return true; /* its figures show how often each answer was given */
-    if (c->cfg.mode == MODE_VOTERS) return true;
+    if (c->cfg.mode == MODE_VOTERS || c->cfg.mode == MODE_OPERATIONS) return true;
     if (c->health != NULL) return cluster_ms(c) >= HEALTH_ASK_MS;
     return cluster_ms(c) >= 30000 && c->leader_changes >= 3 && c->acked >= 200 && c->crashes >= 1;
 }
@@ -243,6 +245,8 @@ static void seed_here(const struct cluster_config *cfg, struct verdict *ret) {
             overload_seed(&c);
         else if (cfg->mode == MODE_VOTERS)
             voters_seed(&c);
+        else if (cfg->mode == MODE_OPERATIONS)
+            upkeep_seed(&c);
         else
             nemesis_seed(&c);
         judge_end(&c);

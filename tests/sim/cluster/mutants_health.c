@@ -52,6 +52,7 @@ static bool majority_in_contact(const struct masters_health *health, uint32_t lo
 
 /* The guard of membership changes passes an empty mask. */
 bool __wrap_masters_health_survives(const struct masters_health *health, uint32_t lost_mask) {
+    if (MUTANT(QUORUM_UNCHECKED) && lost_mask != 0) return true;
     if (MUTANT(SURVIVAL_BY_CONTACT) && lost_mask != 0)
         return majority_in_contact(health, lost_mask, SURVIVAL_CONTACT_MS);
     return __real_masters_health_survives(health, lost_mask);

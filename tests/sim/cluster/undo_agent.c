@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "scheduler/planner/volume_job_plan.h"
+#include "operations/upkeep.h"
 #include "undo.h"
 
 #define WORK_MAX 64
@@ -277,6 +278,7 @@ int __wrap_hello_make(const struct agent_profile *profile, const struct store *s
     Conclave__Link__Hello *hello = conclave__link__hello__unpack(NULL, ret->len - start, ret->data + start);
     CHECK(hello != NULL);
     hello->capabilities &= ~(uint64_t)CAPABILITY_KEEPS_POINTS;
+    if (shim_host->c->upkeep != NULL) upkeep_version_mark(shim_host, hello->version);
     ret->len = start + conclave__link__hello__pack(hello, ret->data + start);
     conclave__link__hello__free_unpacked(hello, NULL);
     return 0;

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "failover.h"
 #include "kept.h"
+#include "operations/upkeep.h"
 #include "overload.h"
 #include "stock.h"
 #include "undo.h"
@@ -23,7 +24,8 @@ struct host *world_host(struct cluster *c, const char *address) {
 
 struct machine *world_machine(const struct host *h) {
     CHECK(h != NULL && h->runs == RUNS_AGENT);
-    return &h->c->world->machines[host_place(h) - HOSTS_MAX];
+    const unsigned place = host_place(h);
+    return &h->c->world->machines[place < EXTRA_PLACE ? place - HOSTS_MAX : place - EXTRA_PLACE + AGENTS_MAX];
 }
 
 size_t world_link_bytes(const struct cluster *c, size_t max) {
@@ -108,6 +110,7 @@ static void operator_new(struct cluster *c, unsigned place) {
 static void health_world_init(struct cluster *c) {
     *c->world = (struct world){.c = c, .machine_count = (unsigned)rng_between(&c->rng, 3, AGENTS_MAX), .closing = true};
     if (c->cfg.mode == MODE_VOTERS) c->world->machine_count = 0;
+    if (c->upkeep != NULL) c->world->machine_count = c->upkeep->agent_count;
     unsigned last = c->cfg.mode == MODE_OVERLOAD ? FLOODER_PLACE : OPERATOR_PLACE;
     for (unsigned place = OPERATOR_PLACE; place <= last; place++)
         operator_new(c, place);
@@ -136,7 +139,7 @@ void world_new(struct cluster *c) {
     stock_new(c);
     for (unsigned i = 0; i < w->machine_count; i++) {
         struct machine *m = &w->machines[i];
-        m->h = machine_new(c, HOSTS_MAX + i, RUNS_AGENT, "a", i);
+        m->h = machine_new(c, i < AGENTS_MAX ? HOSTS_MAX + i : EXTRA_PLACE + i - AGENTS_MAX, RUNS_AGENT, "a", i);
         queue_init(&m->shims);
         m->work = work_new(c);
         CHECK(resources_parse_text(sizes[rng_below(&c->rng, c->cfg.mode >= MODE_SERVICES ? 2 : 3)], &m->total, &err) ==

@@ -42,6 +42,7 @@ struct sim_agent { /* an agent's process: the shipped parts, without HTTP, DNS a
     struct fabric *fabric;   /* NULL but in mode l and some seeds of mode e */
     struct engine *engine;
     struct agent_backups *backups; /* NULL except in mode n */
+    struct agent_steps *steps;     /* NULL except in mode q */
     bool stopping;
 };
 
@@ -70,7 +71,7 @@ struct restore {  /* restore.c */
 
 struct world {
     struct cluster *c;
-    struct machine machines[AGENTS_MAX];
+    struct machine machines[ALL_AGENTS_MAX];
     unsigned machine_count;
     struct client *frameworks[FRAMEWORKS_MAX];
     unsigned framework_count;

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "../operations/upkeep.h"
 #include "placement.h"
 
 #define NOTICE_MS 6000u /* the masters may take this long to notice a failure or a recovery */
@@ -122,6 +123,7 @@ __typeof__(replica_change) __real_replica_change, __wrap_replica_change;
 int __wrap_replica_change(struct replica *replica, const struct replica_change *change,
                           void (*done)(void *ctx, int status, const char *why), void *ctx, struct err *err) {
     int rc = __real_replica_change(replica, change, done, ctx, err);
+    if (rc == 0 && shim_host->c->upkeep != NULL) upkeep_change_judge(shim_host->c, change);
     if (rc != 0 || placement.voters == 0) return rc;
     struct cluster *c = shim_host->c;
     if (change->cause == ELECTION_VOTER_PLACEMENT) c->struck[STRIKE_LEADER_YIELDED] = true;
