@@ -71,12 +71,14 @@ static void replicas_judge(struct cluster *c, const struct server *taken, bool i
     }
 }
 
-/* Counts the hosts inside or outside the wave that have run a copy. */
+/* Counts the hosts inside or outside the wave that have run a copy. A step that waits for a quorum is applied long
+ * after the leader has proposed it, so the time of the proposal counts. */
 static unsigned serving_count(const struct cluster *c, enum upkeep_service service, bool is_held) {
     unsigned count = 0;
     SERVERS_EACH(s, c)
     if (s->is_held == is_held)
-        count += is_held ? runs_copy(s, service) : is_recent(c, s->served_ms[service], AGENT_NOTICE_MS);
+        count += is_held ? runs_copy(s, service)
+                         : is_recent(c, s->served_ms[service], AGENT_NOTICE_MS + c->upkeep->commit_ms);
     return count;
 }
 
@@ -165,6 +167,8 @@ static void transition_judge(struct cluster *c, const struct state *state, const
     struct upkeep *u = c->upkeep;
     const unsigned phase = phase_of(c, op);
     upkeep_observe(c);
+    const uint64_t wall_ms = WALL_BEGIN_MS + cluster_ms(c);
+    u->commit_ms = wall_ms > op->changed_wall_ms ? wall_ms - op->changed_wall_ms : 0;
     cluster_say(c, NULL, "OPERATION %s, phase %u: %s", op_status_name(op->status), phase, op->message);
     if (u->phase == PHASE(RETURN) && phase == PHASE(SELECT) && op->status == OP_RUNNING) wave_end_judge(c);
     if (phase == PHASE(REBOOT) || phase == PHASE(RETURN))

@@ -93,6 +93,7 @@ struct upkeep {
     /* the latest operation, as of the newest applied command */
     struct position position;
     uint64_t number, step, changed_ms;
+    uint64_t commit_ms; /* how long its last step took to be applied */
     enum op_status status;
     enum op_hold hold;
     unsigned phase, waves;
