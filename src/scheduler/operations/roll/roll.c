@@ -185,6 +185,7 @@ static void wave_evacuate(struct roll *r) {
     const struct evacuation e = workloads_evacuation(r);
     const char *hazard = wave_fault(r);
     if (!hazard) hazard = wave_hazard(r);
+    if (!hazard && !e.obstacle) hazard = wave_copies_hazard(r);
     uint64_t *safe_ms = &memory_of(r)->healthy_since_ms;
     if (!hazard || !*safe_ms) *safe_ms = clock_mono_ms();
     if (op->pausing || op->canceling || clock_mono_ms() - *safe_ms >= HAZARD_MS) {

@@ -81,6 +81,17 @@ const char *wave_hazard(const struct roll *r) {
     return hazard ? hazard : volume_hazard(r, hosts);
 }
 
+const char *wave_copies_hazard(const struct roll *r) {
+    struct wave_services services = {0};
+    const char *hazard = NULL;
+    for (size_t i = 0; i < r->run->hosts.agent_count && !hazard; i++) {
+        const struct agent *agent = state_agent(r->state, r->run->hosts.agents[i]);
+        if (agent) hazard = workloads_admit(r, agent, &services);
+    }
+    wave_services_done(&services);
+    return hazard;
+}
+
 /* ---- choosing a wave ---- */
 
 static void agent_insert(struct op_hosts *hosts, uint32_t number) {

@@ -20,6 +20,7 @@
 WRAP(wave_choose);
 WRAP(wave_work);
 WRAP(wave_hazard);
+WRAP(wave_copies_hazard);
 WRAP(host_fault);
 WRAP(host_ask);
 WRAP(hosts_check);
@@ -119,6 +120,10 @@ struct evacuation __wrap_workloads_evacuation(const struct roll *r) {
 
 const char *__wrap_wave_hazard(const struct roll *r) {
     return MUTANT(ORDER_UNCHECKED) && r->progress->phase >= PHASE(RUN) ? NULL : __real_wave_hazard(r);
+}
+
+const char *__wrap_wave_copies_hazard(const struct roll *r) {
+    return MUTANT(STOP_UNCHECKED) ? NULL : __real_wave_copies_hazard(r);
 }
 
 struct work_state __wrap_wave_work(struct roll *r, bool may_start) {

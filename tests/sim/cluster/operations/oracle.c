@@ -82,7 +82,15 @@ static unsigned serving_count(const struct cluster *c, enum upkeep_service servi
     return count;
 }
 
+static void shards_judge(struct cluster *c) {
+    const struct upkeep *u = c->upkeep;
+    if (serving_count(c, SERVICE_SHARDS, true) > 0 && !u->may_go_down[SERVICE_SHARDS] &&
+        serving_count(c, SERVICE_SHARDS, false) + 1 < u->copies[SERVICE_SHARDS])
+        cluster_red(c, "service-risked", "a copy of shards is taken while another one is missing");
+}
+
 static void services_judge(struct cluster *c) {
+    shards_judge(c);
     for (unsigned i = 0; i < SERVICE_COUNT; i++)
         if (i <= SERVICE_SHARDS && !c->upkeep->may_go_down[i] && serving_count(c, i, true) > 0 &&
             serving_count(c, i, false) == 0)
@@ -108,7 +116,7 @@ void upkeep_step_judge(struct cluster *c, struct server *s, enum step_kind work)
 
 static void wave_begin_judge(struct cluster *c) {
     struct upkeep *u = c->upkeep;
-    const unsigned shards = serving_count(c, SERVICE_SHARDS, true);
+
     const struct server *first = NULL;
     unsigned count = 0;
     if (!u->may_take_hosts) cluster_red(c, "step-unordered", "a host is taken after a failure, a pause or a cancel");
@@ -122,9 +130,7 @@ static void wave_begin_judge(struct cluster *c) {
     if (count > (u->waves++ == 0 ? 1 : u->parallel))
         cluster_red(c, "wave-wrong", "wave %u has %u hosts", u->waves, count);
     c->struck[STRIKE_WIDE_WAVE] |= count > 1;
-    if (u->kind == OP_ROLL && shards > 0 && !u->may_go_down[SERVICE_SHARDS] &&
-        serving_count(c, SERVICE_SHARDS, false) + 1 < u->copies[SERVICE_SHARDS])
-        cluster_red(c, "service-risked", "a copy of shards is taken while another one is missing");
+    if (u->kind == OP_ROLL) shards_judge(c);
 }
 
 static void wave_end_judge(struct cluster *c) {
