@@ -39,7 +39,8 @@ foreach(symbol store_append store_truncate store_set_vote store_bootstrap store_
                member_change_check member_change_ask agents_here_set # likewise
                container_dir_text question_is_short # failover_images.c, failover.c
                contention_judge image_judge risk_of room_search successor_wait # mutants_failover.c
-               wave_choose wave_work wave_hazard wave_copies_hazard host_fault host_ask hosts_check inbox_take # operations/
+               wave_choose wave_work wave_hazard wave_copies_hazard host_fault host_ask # operations/
+               hosts_check inbox_take # likewise
                workloads_admit workloads_evacuation workloads_recovery volume_needing_hosts # likewise
                holds_check op_begin_is_blocked apply_cluster_op_step apply_cluster_op_control apply_drain_end # likewise
                state_op_holding_master planned_work_check removal_survey departure_advance # likewise

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The rules of mode q, which upkeep.h lists. The log tells the oracle only which hosts the operation takes, and when. */
+ * The rules of mode q, which upkeep.h lists. The log tells the oracle only which hosts are taken, and when. */
 #include <string.h>
 
 #include "base/check.h"
