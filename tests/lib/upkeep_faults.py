@@ -176,10 +176,15 @@ def cut_a_second_host(kind: type[Trial], site: UpkeepSite, step: str) -> None:
     trial = kind(site, takes_leader=True)
     trial.await_step(step)
     trial.cut_power(trial.second, step)
-    site.await_step("is next, but the cluster would lose quorum")
-    assert not trial.has_disrupted(trial.leader)
-    if kind.STEPS.index(step) < kind.STEPS.index(kind.DISRUPTIVE_STEP):
-        assert not trial.has_disrupted(trial.target)
+    is_early = kind.STEPS.index(step) < kind.STEPS.index(kind.DISRUPTIVE_STEP)
+
+    def is_waiting() -> bool:
+        waiting_for = site.operation().get("waiting_for", "")
+        for host in trial.hosts if is_early else [trial.leader]:
+            assert not trial.has_disrupted(host), f"{host.name} was taken while {trial.second.name} was off"
+        return "is next, but the cluster would lose quorum" in waiting_for
+
+    until("the operation waits for the second host", is_waiting, 3 * PATIENCE, 0.5)
     assert site.is_in_service()
     site.restore_power(trial.second)
     trial.finish()
