@@ -144,7 +144,7 @@ def main() -> int:
     need_root("patch-day", "hosts of its own")
     with production() as bed:
         writer = postgres.Writer(lambda: [(FLOATING, postgres.PORT)])
-        for part, number in itertools.product(options.parts or PARTS, range(1, options.rounds + 1)):
+        for part, number in itertools.product(dict.fromkeys(options.parts) or PARTS, range(1, options.rounds + 1)):
             run(bed, writer, part, f"{part} {number}")
         if not options.parts:
             run(bed, writer, "roll", "a roll with the new package, CA and keys")
