@@ -183,7 +183,8 @@ def test_it_survives_a_killed_leader_at_each_step(site):
 def test_a_client_with_a_ca_file_gets_the_new_bundle(site):
     old = site.where / "old.pem"
     old.write_text(site.bundle(site.masters[0]))
-    output = site.cli("cert", "rotate", "--no-other-clients", CONCLAVE_CA=str(old), XDG_CONFIG_HOME=str(site.where)).stderr
+    variables = {"CONCLAVE_CA": str(old), "XDG_CONFIG_HOME": str(site.where)}
+    output = site.cli("cert", "rotate", "--no-other-clients", **variables).stderr
     assert site.bundle(site.leading()) in output
     new = site.files(site.leading()) / "ca.pem"
     site.cli("login", site.cluster.http, "--ca", new, stdin=site.cluster.admin, CONCLAVE_TOKEN="")

@@ -252,6 +252,16 @@ def test_standbys_and_hosts_with_only_a_master(where):
         assert "master 3 was removed" in bed.must("operation", "show", "--follow")
 
 
+def test_an_agent_belongs_to_the_master_that_advertises_its_host_name(where):
+    bed = Testbed(where / "named", 3, 1, tls=True)
+    name = bed.masters[2].host
+    bed.agents[0].arguments[bed.agents[0].arguments.index("--hostname") + 1] = name
+    with bed:
+        await_healthy(bed)
+        assert "remove master 3" in bed.must("host", "remove", name, "--yes")
+        assert set(roles(bed)) == {1, 2}
+
+
 def test_batches_finish_and_images_and_scheduled_snapshots_move(where):
     with hosts(where, 1, 2) as bed:
         bed.cli("agent", "drain", "a1")

@@ -49,6 +49,12 @@ static void host_complete(const struct state *state, const struct masters *maste
     if (!host->shares_address) *host = m.host;
 }
 
+/* A master may advertise its host's name while the agent advertises an IP address. */
+static void master_by_name(const struct state *state, const struct masters *masters, struct found_host *host) {
+    const struct matches m = matches_of(state, masters, host->agent->hostname);
+    if (m.masters == 1 && m.host.agent == host->agent && m.agents <= 1) host->master = m.host.master;
+}
+
 /* A working master may belong to a later installation than an absent agent with the same address. */
 static bool may_be_reinstalled(const struct masters *masters, const struct found_host *host, bool is_named_by_id) {
     const struct masters_health *health = &masters->status.health;
@@ -81,6 +87,7 @@ int host_find(const struct leader *lead, const char *name, struct found_host *re
     if (!ret->agent) *ret = m.host;
     if (ret->agent) {
         host_complete(lead->state, &masters, ret->agent->http, ret);
+        if (ret->agent && !ret->master && !ret->shares_address) master_by_name(lead->state, &masters, ret);
         if (!m.masters && may_be_reinstalled(&masters, ret, !m.host.agent))
             *ret = (struct found_host){.agent = ret->agent, .shares_address = true};
     } else if (!ret->master && index < count) {

@@ -251,7 +251,8 @@ static struct evacuation copy_evacuation(const struct roll *r, const struct slot
     if (!is_at_home && !bits_has(stuck, service->number)) {
         if (!has_nowhere_to_go(r, service))
             return (struct evacuation){
-                builder_text(r->scratch, "%s is moving to another host; see conclave why %s", copy->id, service->name),
+                builder_text(r->scratch, "%s is %s; see conclave why %s", copy->id,
+                             is_global(r->state, service) ? "stopping" : "moving to another host", service->name),
                 false, NULL};
         (void)bits_add(stuck, service->number);
     }
