@@ -3,8 +3,10 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -15,6 +17,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/memory.h"
 
 #define MINOR_VERSION_MIN    14
@@ -308,7 +311,24 @@ int restic_open(struct restic *r) {
     return rc ? rc : backend_option_build(r);
 }
 
+/* restic creates a parent directory for its own user alone. A master must be able to create a repository in `roles`
+ * too, after a key rotation, so a root agent hands that directory to the owner of the cluster repository. */
+static void roles_directory_share(const struct restic *r) {
+    struct stat cluster, roles;
+    if (geteuid() != 0 || r->url.backend != BACKUP_DIRECTORY) return;
+    const int target_fd = open(r->url.text, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (target_fd < 0) return;
+    const int fd = openat(target_fd, "roles", O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd >= 0 && fstat(fd, &roles) == 0 && roles.st_uid == 0 &&
+        fstatat(target_fd, "cluster", &cluster, AT_SYMLINK_NOFOLLOW) == 0 && cluster.st_uid != 0 &&
+        fchown(fd, cluster.st_uid, (gid_t)-1) != 0)
+        log_event(LOG_WARN, "backup_directory_not_shared", "error=\"%s\"", strerror(errno));
+    if (fd >= 0) (void)close(fd);
+    (void)close(target_fd);
+}
+
 void restic_close(struct restic *r) {
+    roles_directory_share(r);
     while (r->memory_fd_count > 0)
         (void)close(r->memory_fds[--r->memory_fd_count]);
     if (r->scratch.lock_fd >= 0) scratch_remove(&r->scratch);

@@ -128,6 +128,27 @@ def test_a_master_that_was_off_gives_up_its_key(site):
     until("a retired key is deleted again", lambda: all(keys_of(master) == new_keys for master in site.masters))
 
 
+def test_it_halts_before_the_switch_while_a_volume_cannot_be_backed_up(site):
+    [agent], key, file = site.agents, site.must("backup", "key").strip(), site.where / "halted.key"
+    agent.kill()
+    agent.reap()
+    until("the plan names it", lambda: "volume rows cannot be backed up" in site.text("key", "rotate", "--plan"))
+    assert "The old keys remain in use" in site.text("key", "rotate", "--save-key", file, status=2)
+    assert site.must("backup", "key").strip() == key and site.points("rows")
+    agent.start()
+    until("the agent", lambda: all(one.get("connected") for one in site.get("agents")["agents"]))
+    site.cli("operation", "resume")
+    assert backed_up_word(site, site.must("backup", "key").strip())
+
+
+def test_a_root_agent_lets_the_masters_user_create_repositories(site):
+    roles = site.target.root / "roles"
+    os.chown(site.target.root / "cluster", 4321, -1)
+    assert roles.stat().st_uid == 0
+    site.cli("backup", "run")
+    assert roles.stat().st_uid == 4321
+
+
 def test_a_canceled_rotation_changes_nothing(site):
     key = site.must("backup", "key").strip()
     site.cli("key", "rotate", status=1)

@@ -11,7 +11,7 @@
 void serve_rotate_keys(struct call *call) {
     RotationPlan plan = CONCLAVE__ROTATION__PLAN__INIT;
     struct op_request request = {.kind = OP_KEY_ROTATE, .plan = &plan.base};
-    key_rotation_plan(call->lead, call->arena, &plan, &request.refusal, &request.question);
+    key_rotation_plan(call->parts, call->arena, &plan, &request.refusal, &request.question);
     request.target = plan.has_backups ? "secrets and backups" : "secrets";
     op_start(call, request);
 }

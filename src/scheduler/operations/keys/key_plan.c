@@ -2,10 +2,13 @@
  * Tells the operator what a key rotation will leave behind. */
 #include <inttypes.h>
 
+#include "base/hash.h"
+#include "scheduler/agents/agents.h"
 #include "scheduler/agents/backup_frames.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/operations/keys/key_rotation.h"
 #include "scheduler/state/backups/backup_holds.h"
+#include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/keys/sealed_walk.h"
 #include "scheduler/state/points/lost_volumes.h"
 
@@ -23,6 +26,32 @@ const char *recovery_key_obstacle(const struct state *state, struct arena *arena
         if (!agent_given_up(a) && a->capabilities && !agent_knows_key_generations(a))
             return builder_text(arena, "agent %.100s is too old for a new recovery key: upgrade it first", a->hostname);
     return NULL;
+}
+
+static const char *backup_obstacle(const struct master_parts *parts, const struct volume *v, struct arena *arena) {
+    const struct state *state = parts->lead->state;
+    const struct agent *agent = volume_agent(state, v);
+    char error[BACKUP_ERROR_MAX + 1];
+    (void)volume_backup_progress(state, v, error);
+    if (*error) return builder_text(arena, "%.150s", error);
+    if (agent && !agents_here(parts->agents, agent->number))
+        return builder_text(arena, "%.60s is not connected", agent->hostname);
+    return agents_snapshot_space(parts->agents, v) < v->bytes ? "its disk has no space for the snapshot" : NULL;
+}
+
+struct backup_gaps backup_gaps_find(const struct master_parts *parts, struct arena *arena) {
+    const struct state *state = parts->lead->state;
+    struct backup_gaps gaps = {0};
+    size_t count = 0;
+    for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));) {
+        if (!volume_is_backed_up(state, v) || !volume_backup(state, v)) continue;
+        const char *obstacle = backup_obstacle(parts, v, arena);
+        if (!obstacle) continue;
+        gaps.digest += hash64_of(&v->number, sizeof v->number);
+        if (count++ == 0) gaps.text = builder_text(arena, "volume %.60s cannot be backed up (%s)", v->name, obstacle);
+    }
+    if (count > 1) gaps.text = builder_text(arena, "%s, like %zu more", gaps.text, count - 1);
+    return gaps;
 }
 
 static void masters_note(const struct leader *lead, struct arena *arena, RotationPlan *plan) {
@@ -57,8 +86,9 @@ static size_t kept_backups_count(const struct state *state) {
     return count;
 }
 
-void key_rotation_plan(const struct leader *lead, struct arena *arena, RotationPlan *ret, const char **ret_refusal,
-                       const char **ret_question) {
+void key_rotation_plan(const struct master_parts *parts, struct arena *arena, RotationPlan *ret,
+                       const char **ret_refusal, const char **ret_question) {
+    const struct leader *lead = parts->lead;
     const size_t kept = kept_backups_count(lead->state);
     FIELD_SET(ret, has_backups, state_backup_target(lead->state) != NULL);
     *ret_refusal = recovery_key_obstacle(lead->state, arena);
@@ -78,6 +108,8 @@ void key_rotation_plan(const struct leader *lead, struct arena *arena, RotationP
                  (char *)"all data is uploaded again, into new repositories at the same target. The existing backups "
                          "stay there until their retention ends, and only the old recovery key opens them: "
                          "make sure that you have it (conclave backup key)");
+    const struct backup_gaps gaps = backup_gaps_find(parts, arena);
+    if (gaps.text) FIELD_APPEND(arena, ret, notes, builder_text(arena, "it halts before the switch if %s", gaps.text));
     if (kept)
         *ret_question = builder_text(
             arena,

@@ -178,6 +178,22 @@ static bool target_prepare(struct op_run *run, struct key_run *own, const Progre
     return rc == 0;
 }
 
+/* After the switch, the cluster cannot restore the existing backups by itself. Returns false after a halt. */
+static bool gaps_are_accepted(struct op_run *run, Progress *p) {
+    const struct backup_gaps gaps = backup_gaps_find(run->parts, &run->scratch);
+    if (!gaps.text || gaps.digest == p->reported_gaps) return true;
+    if (leader_current_for_ms(run->lead) < ARRIVAL_MS) {
+        op_wait(run, "%s", gaps.text);
+        return false;
+    }
+    FIELD_SET(p, reported_gaps, gaps.digest);
+    op_halt(run,
+            "%s, so its only backups would need the old recovery key. The old keys remain in use. Fix that first; "
+            "otherwise, a resume accepts it",
+            gaps.text);
+    return false;
+}
+
 static void key_activate(struct op_run *run, struct key_run *own, Progress *p) {
     const struct backup_target *target = state_backup_target(run->lead->state);
     Conclave__Log__KeyActivate command = CONCLAVE__LOG__KEY_ACTIVATE__INIT;
@@ -199,6 +215,7 @@ static void key_activate(struct op_run *run, struct key_run *own, Progress *p) {
         op_wait(run, "a backup of the state is being written or pruned");
         return;
     }
+    if (target && !gaps_are_accepted(run, p)) return;
     command.key_id = p->key_id;
     command.superseded = superseded;
     for (const struct key *key = keys_of(run)->items; key < keys_of(run)->items + keys_of(run)->count; key++)
@@ -331,7 +348,10 @@ static void backup_await(struct op_run *run, Progress *p) {
         op_wait(run, "the backup is running; see conclave backup status");
     } else if (*target->run_error) {
         FIELD_SET(p, earlier_run, target->finished_run);
-        op_halt(run, "the new keys are in use, but their first backup is incomplete: %s", target->run_error);
+        op_halt(run,
+                "the new keys are in use, but their first backup is incomplete: %.250s. The earlier backups remain; "
+                "see conclave backup ls",
+                target->run_error);
     } else {
         erasure_begin(run, p);
     }
