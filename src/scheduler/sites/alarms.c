@@ -6,7 +6,7 @@
 
 #include "base/clock.h"
 #include "net/ports.h"
-#include "scheduler/reader/proxy/profile.h"
+#include "scheduler/reader/proxy/twins.h"
 #include "scheduler/sites/acme_client.h"
 #include "scheduler/state/authors.h"
 #include "services/spec/proxy_labels.h"
@@ -107,7 +107,9 @@ static void proxy_alarms_add(const struct site_context *c, const struct service 
 
 /* A polling proxy gets twins only at this address, and only from masters that have feature level 6. */
 static bool expects_twins(const struct site_context *c, const Conclave__Services__Spec *proxy) {
-    if (c->delivery != PROXY_POLLS) return true;
+    struct proxy_profile profile;
+    proxy_profile_read(proxy, &profile);
+    if (!profile_has_twins(&profile) || c->delivery != PROXY_POLLS) return profile_has_twins(&profile);
     bool asks_masters = false, has_own_token = false;
     for (size_t i = 0; i < proxy->n_environment; i++)
         asks_masters |= strstr(proxy->environment[i]->value, "//" MASTERS_NAME ":") != NULL;
@@ -119,7 +121,8 @@ static bool expects_twins(const struct site_context *c, const Conclave__Services
 /* Such a proxy returns 404 for every site, which a site's own check takes for the application's response. */
 static void routeless_alarm_add(const struct site_context *c, const struct service *proxy, struct alarms *ret) {
     char next[300];
-    if (!c->routers.count || !expects_twins(c, state_version(c->lead->state, proxy->version)->parsed)) return;
+    if (!c->plan || !c->plan->n_routes || !expects_twins(c, state_version(c->lead->state, proxy->version)->parsed))
+        return;
     for (const struct proxy_host *h = c->hosts; h < c->hosts + c->host_count; h++) {
         const struct agent *agent = state_agent(c->lead->state, h->agent);
         ret->sites_unknown |= is_new_leader(c) && h->routeless_checks && h->routeless_checks < ROUTER_FAILED_CHECKS;

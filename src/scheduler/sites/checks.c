@@ -119,14 +119,14 @@ static void proxy_add(struct draft *d, struct proxy_host *host, uint64_t now_ms)
     const struct site_table *sites = &d->context->table;
     const PlannedRouter *routers[ROUTERS_PER_CHECK];
     Check *check = check_add(d, host, "");
-    check->n_twins = router_table_choose(&d->context->routers, host->agent, &host->router_turns, now_ms, routers);
-    check->twins = arena_alloc(&d->arena, (check->n_twins + 1) * sizeof(Twin *));
+    check->n_twins = 1 + router_table_choose(&d->context->routers, host->agent, &host->router_turns, now_ms, routers);
+    check->twins = arena_alloc(&d->arena, check->n_twins * sizeof(Twin *));
     CHECK(check->twins);
     for (size_t i = 0; i < check->n_twins; i++) {
         check->twins[i] = ARENA_MESSAGE(&d->arena, Twin, CONCLAVE__SITE_WORK__CHECK__TWIN__INIT);
         CHECK(check->twins[i]);
-        check->twins[i]->id = routers[i]->id;
-        check->twins[i]->tcp = routers[i]->tcp;
+        check->twins[i]->id = i ? routers[i - 1]->id : 0;
+        check->twins[i]->tcp = i && routers[i - 1]->tcp;
     }
     for (size_t i = 0; i < sites->count && !check->server_name; i++) {
         const struct site_findings *f = &sites->entries[i]->findings;

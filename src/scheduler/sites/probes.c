@@ -191,14 +191,14 @@ static void twins_ask(struct probe *p, Finding *ret) {
             r = twin_ask(p, easy, twin, host);
         }
         const bool is_closed = !r.status && r.code != CURLE_COULDNT_CONNECT && r.code != CURLE_OPERATION_TIMEDOUT;
-        if (!twin->tcp && r.status) {
-            ret->has_lacks_routes = true;
+        if (!twin->id) {
+            ret->has_lacks_routes = r.status != 0;
             ret->lacks_routes = r.status == 404;
-        }
-        if (r.is_unrouted)
+        } else if (r.is_unrouted) {
             ret->rejected_routers[ret->n_rejected_routers++] = twin->id;
-        else if (twin->tcp ? is_closed : r.status != 0)
+        } else if (twin->tcp ? is_closed : r.status != 0) {
             ret->other_routers[ret->n_other_routers++] = twin->id;
+        }
     }
     curl_easy_cleanup(easy);
 }

@@ -25,6 +25,7 @@ struct router_reading {
     bool has_tls;                                              /* the proxy terminates TLS for it */
     bool is_redundant; /* it is only on the entry point that redirects to HTTPS, where another router has its names */
     bool yields;       /* its alias would take requests from a router that works without one */
+    bool is_simple;    /* the caller sets it, from router_is_simple */
     const char *resolver; /* replaces that of its labels, or NULL */
 };
 

@@ -13,7 +13,6 @@
 #include "wire/overlay/proxy_file.h"
 #include "wire/protobuf.h"
 
-#define LETTERS         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define TEAM_ROUTES_MAX 5000
 #define ROUTES_MAX      20000
 
@@ -75,10 +74,6 @@ static void router_append(struct planner *p, const struct proxy_object *router, 
     (void)protobuf_print(&plan.base, p->out);
 }
 
-static bool is_word(const char *text, size_t len, const char *word) {
-    return len == strlen(word) && !strncasecmp(text, word, len);
-}
-
 /* Returns the path of the first URL with that host name, or NULL. */
 static const char *path_find(const struct proxy_urls *urls, const char *name) {
     for (size_t i = 0; i < urls->count; i++) {
@@ -86,19 +81,6 @@ static const char *path_find(const struct proxy_urls *urls, const char *name) {
         if (!strncasecmp(host, name, strlen(name)) && host[strlen(name)] == '/') return host + strlen(name);
     }
     return NULL;
-}
-
-/* Whether the rule depends only on the host name and on literal paths. */
-static bool rule_is_plain(const char *rule) {
-    for (const char *at = rule; at && *at;) {
-        const size_t len = strspn(at, LETTERS);
-        const char *end = *at == '`' || *at == '"' ? strchr(at + 1, *at) : NULL;
-        if (*at == '!' || (end && memchr(at, '{', (size_t)(end - at)))) return false;
-        if (len && !is_word(at, len, "Host") && !is_word(at, len, "Path") && !is_word(at, len, "PathPrefix"))
-            return false;
-        at = end ? end + 1 : at + (len ? len : 1);
-    }
-    return true;
 }
 
 static void defect_write(const struct proxy_profile *profile, const struct proxy_object *router,

@@ -350,6 +350,7 @@ static void object_add(struct settings *s) {
     if (s->aliases && s->object->label.kind == PROXY_ROUTER && *s->object->label.protocol != 'u') {
         struct router_reading reading;
         aliases_read(s->aliases, s->site, s->object, &reading);
+        reading.is_simple = router_is_simple(&s->site->set, s->object);
         const uint64_t twin = twin_id(&s->aliases->profile, s->service->name, s->object, &reading);
         if (s->file) s->file->on_router(s->file->ctx, s->service, s->object, &reading);
         if (twin && (s->manages || !s->file)) twin_add(s, twin);

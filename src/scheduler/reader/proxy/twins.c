@@ -5,8 +5,41 @@
 
 #include "wire/overlay/proxy_file.h"
 
+#define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+
 bool profile_has_twins(const struct proxy_profile *profile) {
     return profile_entry_point(profile, (struct proxy_span){ENTRY_POINT_HTTPS, strlen(ENTRY_POINT_HTTPS)}) != NULL;
+}
+
+bool rule_is_plain(const char *rule) {
+    for (const char *at = rule; at && *at;) {
+        const size_t len = strspn(at, LETTERS);
+        const char *end = *at == '`' || *at == '"' ? strchr(at + 1, *at) : NULL;
+        if (*at == '!' || (end && memchr(at, '{', (size_t)(end - at)))) return false;
+        if (len && !proxy_word_among(at, len, "Host Path PathPrefix")) return false;
+        at = end ? end + 1 : at + (len ? len : 1);
+    }
+    return true;
+}
+
+static bool has_only_settings(const struct proxy_object *object, const char *names) {
+    for (const struct proxy_setting *s = object->settings; s; s = s->next)
+        if (!proxy_word_among(s->label.setting, strlen(s->label.setting), names)) return false;
+    return true;
+}
+
+bool router_is_simple(const struct proxy_set *set, const struct proxy_object *router) {
+    const struct proxy_object *service = router->service;
+    struct proxy_label wanted;
+    if (*router->label.protocol != 'h' || router->v2 || !rule_is_plain(proxy_object_value(router, "rule")) ||
+        !has_only_settings(router, "rule entryPoints service tls tls.certResolver"))
+        return false;
+    for (const struct proxy_setting *s = router->settings; s && !service; s = s->next) {
+        const struct proxy_span name = {s->label.value, strlen(s->label.value)};
+        if (s->field->type == TYPE_SERVICE && proxy_reference_read(s, name, &wanted) == PROVIDER_OWN)
+            service = proxy_object_find(set, &wanted);
+    }
+    return service && has_only_settings(service, "loadBalancer.server.port loadBalancer.passHostHeader");
 }
 
 static uint64_t hash_add(uint64_t hash, const char *text, size_t len) {
@@ -16,7 +49,7 @@ static uint64_t hash_add(uint64_t hash, const char *text, size_t len) {
 
 uint64_t twin_id(const struct proxy_profile *profile, const char *service, const struct proxy_object *router,
                  const struct router_reading *reading) {
-    if (!profile_has_twins(profile) || reading->is_redundant) return 0;
+    if (!profile_has_twins(profile) || reading->is_redundant || reading->is_simple) return 0;
     uint64_t id = hash_add((uint8_t)*router->label.protocol, service, strlen(service));
     id = hash_add(id, router->label.name, router->label.name_len);
     for (const struct proxy_setting *s = router->settings; s; s = s->next)
