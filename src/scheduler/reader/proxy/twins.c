@@ -28,10 +28,17 @@ static bool has_only_settings(const struct proxy_object *object, const char *nam
     return true;
 }
 
+static bool is_ascii(const char *text) {
+    while (*text && (uint8_t)*text < 0x80)
+        text++;
+    return !*text;
+}
+
 bool router_is_simple(const struct proxy_set *set, const struct proxy_object *router) {
     const struct proxy_object *service = router->service;
+    const char *rule = proxy_object_value(router, "rule");
     struct proxy_label wanted;
-    if (*router->label.protocol != 'h' || router->v2 || !rule_is_plain(proxy_object_value(router, "rule")) ||
+    if (*router->label.protocol != 'h' || router->v2 || !rule_is_plain(rule) || !is_ascii(rule) ||
         !has_only_settings(router, "rule entryPoints service tls tls.certResolver"))
         return false;
     for (const struct proxy_setting *s = router->settings; s && !service; s = s->next) {
