@@ -96,8 +96,8 @@ static void defect_write(const struct proxy_profile *profile, const struct proxy
     }
 }
 
-/* A rule such as HostRegexp names no site, so its certificates are listed in tls.domains. Only an administrator can list
- * a name that the service's rules lack. */
+/* A rule such as HostRegexp names no site, so its certificates are listed in tls.domains. Only an administrator can
+ * list a name that the service's rules lack. */
 static void domains_add(struct planner *p, const struct proxy_object *router, Route route) {
     char name[CERTIFICATE_NAME_MAX + 1], url[sizeof name + 16];
     route.name = name;
