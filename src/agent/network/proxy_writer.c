@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -10,9 +11,15 @@
 #include "agent/common/sealed.h"
 #include "agent/network/proxy_directory.h"
 #include "agent/network/rules.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "wire/overlay/proxy_receipt.h"
 #include "wire/protobuf.h"
+
+/* Traefik parses all of its files again for each write, and skips none. Writes that come faster would keep it busy for
+ * minutes, and make it follow the copies too late. The rate is about a third of what Traefik achieves. */
+#define READ_BYTES_PER_MS 1000
+#define BACKLOG_MS        3000
 
 _Static_assert(PROXY_FILE_COPIES_MAX == NETVIEW_COPIES_MAX, "the proxy gets all copies of a view");
 
@@ -137,12 +144,18 @@ static int file_update(struct proxy_writer *w, const struct topology *p, struct 
         return err_set(err, ERR_LIMIT, "the proxy's routes are malformed or too large");
     uint64_t digest = proxy_file_digest(file);
     if (digest == w->written && !w->unsaved[PROXY_FILE_ROUTES] && !w->unsaved[PROXY_FILE_CERTIFICATES]) return 0;
+    const uint64_t now_ms = clock_mono_ms();
+    if (w->reads_end_ms > now_ms + BACKLOG_MS) return 0; /* The next tick tries again. */
+    const uint64_t reads = (uint64_t)(digest != w->written) + w->unsaved[PROXY_FILE_CERTIFICATES];
     int fd = proxy_directory_open(w->options->store->work_fd, err);
     if (fd < 0) return fd;
     int rc = files_write(w, fd, digest == w->written ? NULL : file, err);
     (void)close(fd);
-    if (rc == 0) w->written = digest;
-    return rc;
+    if (rc) return rc;
+    w->written = digest;
+    w->reads_end_ms =
+        MAX(w->reads_end_ms, now_ms) + reads * (file->len + w->parts[PROXY_FILE_CERTIFICATES].len) / READ_BYTES_PER_MS;
+    return 0;
 }
 
 static bool runs_proxy(const struct topology *p) {

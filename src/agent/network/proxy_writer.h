@@ -17,8 +17,9 @@ struct proxy_writer {
     bool owes_report; /* to the leader */
     struct buf parts[PROXY_FILE_PARTS], incoming[PROXY_FILE_PARTS];
     bool unsaved[PROXY_FILE_PARTS];
-    uint64_t unconfirmed; /* digest of the received certificates until their receipt is sent; 0: none */
-    uint64_t written;     /* digest of the expanded routes in the file; 0: unknown */
+    uint64_t unconfirmed;  /* digest of the received certificates until their receipt is sent; 0: none */
+    uint64_t written;      /* digest of the expanded routes in the file; 0: unknown */
+    uint64_t reads_end_ms; /* by when the proxy should have read all writes so far */
 };
 
 void proxy_writer_init(struct proxy_writer *w, const struct fabric_options *options);
