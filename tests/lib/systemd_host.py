@@ -133,7 +133,13 @@ class SystemdHost:
             self._plug_in()
         self.process.stdin.write(b"\n")
         self.process.stdin.close()
-        wait_until("systemd is up", seconds, lambda: self.run("systemctl", "is-system-running").stdout.strip() in ("running", "degraded"), 0.1)
+        wait_until("systemd is up", seconds, self._has_booted, 0.1)
+
+    def _has_booted(self) -> bool:
+        """A host that receives an order to reboot as it starts may be gone again before systemd has answered."""
+        if self.process.poll() in (-signal.SIGHUP, 128 + signal.SIGHUP):
+            return True
+        return self.run("systemctl", "is-system-running").stdout.strip() in ("running", "degraded")
 
     def _first(self) -> int:
         if self.process.poll() is not None:
