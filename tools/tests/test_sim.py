@@ -103,22 +103,22 @@ class Face(unittest.TestCase):
 
     def test_the_gate_is_so_many_valid_seeds_in_each_mode_and_size(self):
         self.share = {"invalid": 4}
-        code, sums, _ = self.face("gate", "--valid", "4800")
-        self.assertEqual((code, [(s["voters"], s["mode"]) for s in sums]), (0, [(v, m) for v in (3, 5) for m in "abcdefghijklmnop"]))
+        code, sums, _ = self.face("gate", "--valid", "5100")
+        self.assertEqual((code, [(s["voters"], s["mode"]) for s in sums]), (0, [(v, m) for v in (3, 5) for m in "abcdefghijklmnopq"]))
         self.assertTrue(all(s["valid"] >= 300 for s in sums))
         self.assertEqual(len(self.asked), len(set(self.asked)))
-        self.assertEqual((self.face("gate", "--valid", "4800")[0], self.asked), (0, []))
-        self.face("gate", "--valid", "4800", "--fresh")
+        self.assertEqual((self.face("gate", "--valid", "5100")[0], self.asked), (0, []))
+        self.face("gate", "--valid", "5100", "--fresh")
         self.assertEqual(len(self.asked), len(set(self.asked)))
-        self.assertEqual(len(self.asked), 128)
+        self.assertEqual(len(self.asked), 136)
 
     def test_the_gate_can_fail(self):
         for share, code, text in [({"red": 1}, 1, "red: seeds"), ({"invalid": 6}, 2, "did too little"),
-                                  ({"invalid": 100}, 2, "valid seeds of 3200"),
+                                  ({"invalid": 100}, 2, "valid seeds of 3400"),
                                   ({"faults": {"crash": 1.0, "eio": 0.002}}, 1, "eio struck 0.20%"),
                                   ({"red": 1, "invalid": 50}, 1, "did too little")]:
             self.share = share
-            found, _, talk = self.face("gate", "--valid", "3200", "--fresh")
+            found, _, talk = self.face("gate", "--valid", "3400", "--fresh")
             self.assertEqual(found, code, share)
             self.assertIn("NOT MET", talk)
             self.assertIn(text, talk)
