@@ -10,6 +10,7 @@
 #include "scheduler/planner/failback.h"
 #include "scheduler/planner/mount_groups.h"
 #include "scheduler/planner/replica_verdict.h"
+#include "scheduler/state/operations/cluster_ops.h"
 #include "scheduler/state/points/lost_volumes.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/volumes/homes.h"
@@ -441,6 +442,29 @@ static void a_secondary_that_stays_away_is_replaced(void **unused) {
     assert_int_equal(replica_verdict(rig.w.state, agent(old), &left), REPLICA_OBSOLETE);
 }
 
+static void one_that_a_roll_holds_keeps_its_place(void **unused) {
+    (void)unused;
+    serve(ROWS("64M"));
+    uint32_t old = secondary_of("rows"), third = third_of("rows");
+    assert_int_equal(RIG_DO(&rig, cluster_op_begin, .kind = OP_ROLL, .target = (char *)"hosts", .user = (char *)"ada"),
+                     OUTCOME_OK);
+    const struct cluster_op *op = state_op_running(rig.w.state);
+    assert_int_equal(RIG_DO(&rig, cluster_op_step, .operation = op->number, .step = op->step, .status = OP_RUNNING,
+                            .message = (char *)"", .has_hold = true, .hold = HOLD_STOPPED, .agents = &old,
+                            .n_agents = 1),
+                     OUTCOME_OK);
+    kill_machine(old);
+    rig.now_ms += REPLICA_REPLACE_MS;
+    run(11000);
+    assert_int_equal(secondary_of("rows"), old);
+    op = state_op_running(rig.w.state);
+    assert_int_equal(RIG_DO(&rig, cluster_op_step, .operation = op->number, .step = op->step, .status = OP_HALTED,
+                            .message = (char *)""),
+                     OUTCOME_OK);
+    run(11000);
+    assert_int_equal(secondary_of("rows"), third);
+}
+
 static void one_that_is_given_up_is_replaced_at_once(void **unused) {
     (void)unused;
     serve(ROWS("64M"));
@@ -744,6 +768,7 @@ int main(void) {
         RIGGED(a_cancelled_failback_is_not_repeated),
         RIGGED(below_level_4_nothing_is_displaced_or_changed_back),
         RIGGED(a_secondary_that_stays_away_is_replaced),
+        RIGGED(one_that_a_roll_holds_keeps_its_place),
         RIGGED(one_that_is_given_up_is_replaced_at_once),
         RIGGED(a_drain_changes_the_roles),
         RIGGED(the_copy_runs_on_until_a_third_machine_has_the_files),
