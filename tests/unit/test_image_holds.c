@@ -91,6 +91,14 @@ static void a_copy_that_no_scan_has_seen_keeps_its_image(void **unused) {
     assert_true(is_locked("brief"));
 }
 
+/* Each start creates KEY.tmp while it looks up the image, and the next start waits for the lock of that name. */
+static void a_crash_during_a_pull_does_not_block_later_pulls(void **unused) {
+    (void)unused;
+    (void)close(task_start("image.tmp", false));
+    scan(HOUR, true);
+    assert_false(is_locked("image.tmp"));
+}
+
 static void the_hold_outlasts_a_full_disk_but_not_a_day(void **unused) {
     (void)unused;
     crash("first", HOUR);
@@ -127,6 +135,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(only_the_image_of_a_crashed_copy_is_held_until_it_runs_again),
         TEST(a_copy_that_no_scan_has_seen_keeps_its_image),
+        TEST(a_crash_during_a_pull_does_not_block_later_pulls),
         TEST(the_hold_outlasts_a_full_disk_but_not_a_day),
         TEST(a_restarted_agent_holds_only_what_was_held),
     };

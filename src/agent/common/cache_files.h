@@ -4,11 +4,18 @@
 #define CONCLAVE_AGENT_COMMON_CACHE_FILES_H
 
 #include <fcntl.h>
+#include <stdbool.h>
 #include <string.h>
 
 #include "base/hash.h"
 
 #define CACHE_NAMES "images", "files" /* the directories in CACHE_DIRECTORY */
+
+/* Whether a name can belong to a complete entry. The lock of any other name, such as KEY.tmp, is for those who make or
+ * remove an entry, so a read lock on it would block every pull of that key. */
+static inline bool cache_name_is_entry(const char *name) {
+    return !strchr(name, '.');
+}
 
 /* Returns the byte of CACHE_LOCKS that belongs to an entry. */
 static inline struct flock cache_lock_range(const char *name, short type) {

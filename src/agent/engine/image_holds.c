@@ -53,7 +53,7 @@ static bool was_just_taken(const struct stat *st) {
 }
 
 static bool entry_stat(int dir_fd, const char *name, struct stat *ret) {
-    return *name != '.' && fstatat(dir_fd, name, ret, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(ret->st_mode);
+    return cache_name_is_entry(name) && fstatat(dir_fd, name, ret, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(ret->st_mode);
 }
 
 static struct entry *entry_find(const struct image_holds *h, const char *name) {

@@ -162,7 +162,7 @@ static bool entry_look(const struct cache *c, char *name, struct entry *ret) {
         if (faccessat(c->dir_fd, name, F_OK, 0) != 0) (void)unlinkat(c->dir_fd, name, 0);
         return false;
     }
-    if (strchr(name, '.')) {
+    if (!cache_name_is_entry(name)) {
         if (lock(c->locks_fd, name, F_WRLCK, F_OFD_SETLK)) cache_end(c, strsep(&name, "."));
         return false;
     }
