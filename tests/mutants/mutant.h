@@ -264,6 +264,7 @@
     X(COPIES_UNCHECKED, "copies-unchecked", "a wave is chosen without regard to its services")                         \
     X(LINKS_ASSUMED, "links-assumed", "a copy counts as ready although its agent is not connected")                    \
     X(ABSENCE_IS_FAILURE, "absence-is-failure", "a roll ignores a service that lacks a copy only because of a host")   \
+    X(RECOVERY_UNNOTICED, "recovery-unnoticed", "a roll keeps ignoring a broken service after it has recovered")       \
     X(STOP_UNCHECKED, "stop-unchecked", "the copies are not counted again after the drain")                            \
     X(DRAIN_UNAWAITED, "drain-unawaited", "tasks are stopped before their replacements run")                           \
     X(RECOVERY_UNAWAITED, "recovery-unawaited", "a wave ends before its services have recovered")                      \

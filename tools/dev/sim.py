@@ -78,7 +78,7 @@ OPERATIONS = {"quorum-unchecked", "masters-together", "replicas-unchecked", "ord
               "id-per-term", "success-forgotten", "blind-confirmation", "pause-ignored", "cancel-ignored", "drain-left",
               "stale-step-applied", "late-hold-applied", "last-replica-applied", "second-op-begins", "losses-unasked",
               "removal-forced",
-              "links-assumed", "stop-unchecked", "absence-is-failure"}
+              "links-assumed", "stop-unchecked", "absence-is-failure", "recovery-unnoticed"}
 HUNT_FAILOVER = [("l", 3, 1)]
 FAILOVER = {"room-assumed", "volume-assumed", "image-assumed", "first-sync-protects", "first-sync-pages",
             "risk-only-noted"}

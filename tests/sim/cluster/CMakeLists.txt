@@ -41,7 +41,7 @@ foreach(symbol store_append store_truncate store_set_vote store_bootstrap store_
                contention_judge image_judge risk_of room_search successor_wait # mutants_failover.c
                wave_choose wave_work wave_hazard wave_copies_hazard host_fault host_ask # operations/
                hosts_check inbox_take # likewise
-               workloads_admit workloads_evacuation workloads_recovery volume_needing_hosts # likewise
+               workloads_review workloads_admit workloads_evacuation workloads_recovery volume_needing_hosts # likewise
                holds_check op_begin_is_blocked apply_cluster_op_step apply_cluster_op_control apply_drain_end # likewise
                state_op_holding_master planned_work_check removal_survey departure_advance # likewise
                roll_forecast_ask roll_forecast_take agents_here reader_forget reader_answer_release # likewise

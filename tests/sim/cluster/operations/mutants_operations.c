@@ -25,6 +25,7 @@ WRAP(host_fault);
 WRAP(host_ask);
 WRAP(hosts_check);
 WRAP(inbox_take);
+WRAP(workloads_review);
 WRAP(workloads_admit);
 WRAP(agents_here);
 WRAP(roll_forecast_take);
@@ -98,6 +99,27 @@ const RollForecast *__wrap_roll_forecast_take(struct reader_answer *answer, stru
     forecast->broken[0] = shards->number; /* workloads_review drops it again if all its copies are ready. */
     forecast->n_broken = 1;
     return forecast;
+}
+
+static bool is_flawless(const struct state *state, const struct service *service) {
+    for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));) {
+        const struct task *copy = slot_endpoint(state, slot);
+        const struct agent *agent = copy != NULL ? state_agent(state, copy->agent) : NULL;
+        if (agent == NULL || agent->status != AGENT_ACTIVE || agent->silent || slot->failures > 0) return false;
+    }
+    return true;
+}
+
+/* No simulated service crashes by itself. So a healthy one is listed as if it had been broken when the roll was
+ * planned, and the review must end its exemption. */
+void __wrap_workloads_review(struct roll *r) {
+    const struct service *shards = state_service_by_name(r->state, upkeep_service_names[SERVICE_SHARDS]);
+    if (shards != NULL && r->progress->n_ignored == 0 && is_flawless(r->state, shards)) {
+        r->progress->ignored = builder_alloc(&r->run->arena, sizeof *r->progress->ignored);
+        r->progress->ignored[0] = shards->number;
+        r->progress->n_ignored = 1;
+    }
+    if (!MUTANT(RECOVERY_UNNOTICED)) __real_workloads_review(r);
 }
 
 const char *__wrap_workloads_admit(const struct roll *r, const struct agent *agent, struct wave_services *services) {
