@@ -170,6 +170,7 @@ static void host_file_update(struct agent_process *a, char *const *masters, size
 static void on_http_masters(void *ctx, char *const *masters, size_t n) {
     struct agent_process *a = ctx;
     agent_api_masters_set(a->api, masters, n);
+    engine_masters_set(a->engine, masters, n);
     host_file_update(a, masters, n);
 }
 
@@ -568,6 +569,7 @@ static int engine_start(struct agent_process *a, struct err *err) {
         .send = send_update,
         .on_room_changed = on_room_changed,
         .on_fatal = on_engine_fatal,
+        .tls = a->tls,
         .ctx = a,
     };
     return engine_open(&options, &a->engine, err);

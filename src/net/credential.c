@@ -16,8 +16,12 @@
 
 void credential_generate(const char *name, char ret_secret[CREDENTIAL_SECRET_BYTES]) {
     uint8_t bits[16];
-    char digits[33];
     random_bytes(bits, sizeof bits);
+    credential_format(name, bits, ret_secret);
+}
+
+void credential_format(const char *name, const uint8_t bits[16], char ret_secret[CREDENTIAL_SECRET_BYTES]) {
+    char digits[33];
     hex16_text(bits, digits);
     (void)snprintf(ret_secret, CREDENTIAL_SECRET_BYTES, PREFIX "%s_%s", digits, name);
 }

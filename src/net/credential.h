@@ -21,6 +21,8 @@ struct credential {
 };
 
 void credential_generate(const char *name, char ret_secret[CREDENTIAL_SECRET_BYTES]);
+/* The same with given bits, which must be as hard to guess as random ones. */
+void credential_format(const char *name, const uint8_t bits[16], char ret_secret[CREDENTIAL_SECRET_BYTES]);
 void credential_hash(const char *name, const char *secret, uint8_t ret[16]);
 /* Compares in constant time. */
 bool credential_has_hash(const struct credential *credential, const uint8_t hash[16]);

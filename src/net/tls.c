@@ -361,6 +361,21 @@ const struct tls_identity *tls_self(const struct tls *tls) {
     return &tls->self;
 }
 
+char *tls_ca_pem(const struct tls *tls) {
+    STACK_OF(X509) *all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(tls->context));
+    BIO *text = BIO_new(BIO_s_mem());
+    char *bytes = NULL;
+    CHECK(all && text);
+    for (int i = 0; i < sk_X509_num(all); i++)
+        CHECK(PEM_write_bio_X509(text, sk_X509_value(all, i)));
+    long len = BIO_get_mem_data(text, &bytes);
+    char *pem = strndup(len > 0 ? bytes : "", (size_t)len);
+    CHECK(pem);
+    BIO_free(text);
+    sk_X509_pop_free(all, X509_free);
+    return pem;
+}
+
 void tls_poll(struct tls *tls, uint64_t mono_ms, bool now) {
     if (!tls || (!now && mono_ms < tls->polled_ms + TLS_POLL_MS)) return;
     tls->polled_ms = mono_ms;

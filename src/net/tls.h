@@ -105,6 +105,9 @@ void tls_close(struct tls *tls);
 /* Who we are, by our certificate. */
 const struct tls_identity *tls_self(const struct tls *tls);
 
+/* Returns the trusted CA certificates as PEM text, without anything else that their file has. The caller frees it. */
+char *tls_ca_pem(const struct tls *tls);
+
 /* Reads the files again if they have changed and TLS_POLL_MS have gone by since the last look, or at once with `now`.
  * Logs what came of it. NULL is allowed. */
 void tls_poll(struct tls *tls, uint64_t mono_ms, bool now);

@@ -21,6 +21,17 @@ bool principal_name_valid(const char *name) {
     return len > 0 && len <= PRINCIPAL_NAME_MAX && !name[len] && *name != '-';
 }
 
+const char *job_identity_name(enum job_identity identity) {
+    static const char names[][8] = {"", "none", "job", "submit"};
+    return names[identity];
+}
+
+enum job_identity job_identity_parse(const char *name) {
+    for (enum job_identity identity = JOB_IDENTITY_NONE; name && identity <= JOB_IDENTITY_SUBMIT; identity++)
+        if (!strcmp(name, job_identity_name(identity))) return identity;
+    return JOB_IDENTITY_UNSET;
+}
+
 /* ---- the text ---- */
 
 struct word {
@@ -198,8 +209,15 @@ void caller_init(struct caller *ret, const char *name, const char *rights) {
     text_copy_bounded(ret->name, sizeof ret->name, name);
     text_copy_bounded(ret->rights, sizeof ret->rights, rights);
     ret->granted = 0;
+    ret->job = (struct caller_job){0};
     for (struct grant g; grant_next(&rights, &g);)
         ret->granted |= grant_bits(&g);
+}
+
+void caller_init_job(struct caller *ret, const char *name, const struct caller_job *job) {
+    caller_init(ret, name, "");
+    ret->granted = BIT(RUN) | BIT(LOGS) | BIT(VIEW_OWN);
+    ret->job = *job;
 }
 
 bool caller_may(const struct caller *caller, enum right right) {

@@ -7,6 +7,7 @@
 #define CONCLAVE_WIRE_RIGHTS_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "base/err.h"
 
@@ -44,15 +45,41 @@ bool rights_have_logs(const char *rights);
 /* Writes the role of the next `run` grant, and advances *rights. Returns false if there is none. */
 bool rights_next_run_role(const char **rights, char ret[RIGHTS_BYTES]);
 
+/* What the tasks of a batch may do with a credential of their own. The state stores these numbers. */
+enum job_identity {
+    JOB_IDENTITY_UNSET,
+    JOB_IDENTITY_NONE,   /* they get no credential */
+    JOB_IDENTITY_JOB,    /* read their own batch, and run commands in its tasks */
+    JOB_IDENTITY_SUBMIT, /* also submit batches, and control those */
+};
+#define JOB_IDENTITY_CHOICES "none, job or submit"
+const char *job_identity_name(enum job_identity identity); /* "" if it is unset */
+enum job_identity job_identity_parse(const char *name);    /* JOB_IDENTITY_UNSET for NULL and for unknown names */
+
+#define CALLER_TASK_BYTES 48
+struct caller_job {
+    uint64_t batch;     /* 0: the caller is not a job */
+    uint32_t framework; /* of the batches of its role */
+    enum job_identity identity;
+    char task[CALLER_TASK_BYTES]; /* the ID of its attempt */
+};
+
 /* Whose request it is. All zero is nobody. */
 struct caller {
     char name[PRINCIPAL_NAME_MAX + 1];
     char rights[RIGHTS_BYTES];
     unsigned granted; /* bit n: it has the enum right n */
+    struct caller_job job;
 };
 extern const struct caller caller_unchecked; /* of a cluster without principals: it has no name and every right */
 
 void caller_init(struct caller *ret, const char *name, const char *rights);
+/* A job acts under the name of its submitter. Its `rights` are empty, so that code which knows nothing of jobs
+ * denies it every role. */
+void caller_init_job(struct caller *ret, const char *name, const struct caller_job *job);
+static inline bool caller_is_job(const struct caller *caller) {
+    return caller->job.batch != 0;
+}
 bool caller_may(const struct caller *caller, enum right right);
 bool caller_views_role(const struct caller *caller, const char *role);
 /* Whether a `logs` permission covers the role. */

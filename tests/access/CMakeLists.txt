@@ -8,6 +8,7 @@ endforeach()
 conclave_pytest(test_contexts test_contexts.py 300)
 conclave_pytest(test_logs_permission test_logs_permission.py 300)
 conclave_pytest(test_authority test_authority.py 300)
+conclave_pytest(test_job_identity test_job_identity.py 600)
 conclave_pytest(test_any_master test_any_master.py 600)
 
 add_test(NAME every_command COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/every_command.py")

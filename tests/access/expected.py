@@ -4,7 +4,8 @@
 The owner has a framework in the role "shared" and a service in the role "private". All their names contain "victim". The other
 framework's principal runs in "shared" too. Changes name things that do not exist, so that all cells find the same cluster."""
 
-STRANGERS = ("nobody", "wrong secret", "expired token", "revoked principal", "agent's certificate", "other agent's certificate")
+STRANGERS = ("nobody", "wrong secret", "expired token", "revoked principal", "agent's certificate", "other agent's certificate",
+             "ended job", "removed user's job")
 PRINCIPALS = ("other framework", "viewer", "operator", "owner", "admin")
 
 # "ok" is the status of the row, and nothing of the owner in the answer. With "sees" the answer names the owner's work.
@@ -26,6 +27,24 @@ inside       401        403    403     403       ok     ok
 own-inside   401        404    403     403       ok     ok
 runner       401        ok     403     403       ok     ok
 framework    401        400    403     403       ok     400
+"""
+
+# The owner has submitted these jobs too. The first two run in "private" and the third in "shared". Agents answer them with 401. Masters answer
+# with 403, except on public routes and in these rows. The first row that matches the beginning of a target below /conclave/v1 applies.
+JOBS = ("job", "submitting job", "other role's job")
+JOB_RULES = r"""
+#      target                     job  submitting  other role
+GET    (whoami|status|agents)$    ok   ok          ok
+GET    batches/1(/why)?$          404  sees        404
+GET    batches/1/                 404  ok          404
+GET    batches($|\?)              ok   sees        ok
+GET    tasks$                     ok   sees        ok
+GET    tasks\?find=               ok   ok          ok
+GET    files/                     404  404         404
+POST   exec\?                     404  404         404
+POST   batches$                   403  404         403
+POST   batches/1/                 403  403         404
+DELETE batches/1$                 403  403         404
 """
 
 # RULE STATUS METHOD TARGET[,TARGET...] [BODY]. A target without a slash in front is below /conclave/v1. A second status is a follower's.

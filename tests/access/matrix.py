@@ -44,6 +44,17 @@ RULES = {name: {**dict.fromkeys(expected.STRANGERS, strangers), **dict(zip(expec
          for name, strangers, *others in rows(expected.RULES, 6)}
 
 
+def wanted_of(caller: str, rule: str, port: str, method: str, target: str) -> str:
+    if caller not in expected.JOBS:
+        return RULES[rule][caller]
+    if rule == "public" or "agent" in port:
+        return RULES[rule]["nobody"]
+    for listed, pattern, *cells in rows(expected.JOB_RULES, 4):
+        if listed == method and re.match(f"/conclave/v1/{pattern}", target):
+            return cells[expected.JOBS.index(caller)]
+    return "403"
+
+
 def in_source(file: str, pattern: str) -> list:
     found = re.findall(pattern, (TOP / "src" / file).read_text())
     check(found, f"the table in {file} is not found")
@@ -77,6 +88,7 @@ class Matrix:
                "echo victim $PORT; sleep 900", secret=self.callers["owner"][0])
         c.cli(self.callers["owner"][0], "batch", "run", "--name", "victim-batch", "--role", "private", "--user", ME, "--lines", "-",
               "-e", f"KEY={ENVIRONMENT.decode()}", "echo $KEY; exit 3", stdin=ENVIRONMENT.decode(), status=1)
+        self.callers = {**self._jobs(), **self.callers}
         idle = {"command": "true", "user": ME, "x-stack": "victim-stack", "x-stack-service": "idle", "deploy": {"replicas": 0}}
         status, _, text = request(c.at(self.leader, c.admin), "PUT", "/conclave/v1/services/victim-idle?role=private&source=victim-stack",
                                   json.dumps(idle), {"Content-Type": "application/json"})
@@ -112,6 +124,26 @@ class Matrix:
                    "operator": c.user("operator", "operate"), "admin": c.admin, "owner": c.user("owner", f"run shared as {ME}", f"run private as {ME}")}
         return {**{name: ("", c.tls_context(flags)) for name, flags in certificates.items()}, **{name: (one, c.context) for name, one in secrets.items()}}
 
+    def _jobs(self) -> dict:
+        """The credentials of jobs, as in _callers."""
+        c, owner = self.c, self.callers["owner"][0]
+
+        def start(identity: str, role: str, secret: str) -> tuple:
+            number = c.must("batch", "run", "-d", "--identity", identity, "--role", role, "--user", ME, "sleep 900", secret=secret).strip()
+            files = wait_until("the job's token", 60, lambda: list(c.agents[0].dir.glob(f"containers/*/*/tasks/batch-{number}.*/identity/token")))
+            return number, files[0].read_text().strip()
+
+        jobs = {"job": start("job", "private", owner), "submitting job": start("submit", "private", owner),
+                "other role's job": start("submit", "shared", owner), "ended job": start("submit", "private", owner),
+                "removed user's job": start("submit", "private", c.user("former", "admin"))}
+        c.must("batch", "cancel", jobs["ended job"][0])
+        c.must("user", "rm", "former")
+        for master in c.masters:
+            for name in "ended job", "removed user's job":
+                endpoint = c.at(master, jobs[name][1])
+                wait_until(f"the {name} is rejected", 60, lambda: request(endpoint, "GET", "/conclave/v1/whoami")[0] == 401)
+        return {name: (token, c.context) for name, (_, token) in jobs.items()}
+
     def _subscribe(self, framework_id: str = "") -> Framework:
         return Framework(self.c.at(self.leader, *self.callers["owner"]), "victim", framework_id, role="shared", user=ME)
 
@@ -126,7 +158,8 @@ class Matrix:
             got, text = exchange(self.c.at(node, *credentials), method, target, body, headers)
             sees = got == 200 and any(mark in text for mark in MARKS) and rule != "admin"
             leaked = ENVIRONMENT in text and caller not in ("owner", "admin")
-            wanted = {"ok": status, "sees": f"{status} with the owner's work"}.get(RULES[rule][caller], RULES[rule][caller])
+            cell = wanted_of(caller, rule, port, method, target)
+            wanted = {"ok": status, "sees": f"{status} with the owner's work"}.get(cell, cell)
             self._cell(port, f"{method} {target} {body[:45]}", caller, str(got) + " with the owner's work" * sees + " and environment" * leaked, wanted, text)
 
     def _routes(self, port: str, node, table: str, only: str = "/") -> list:
@@ -208,6 +241,8 @@ class Matrix:
                 self._cell("DNS", name, "anybody", "answered" if any(sock.recv(4096)[6:8]) else "refused", wanted)
 
     def every_frame_is_sent_to_the_ports_of_peers_and_agents(self):
+        # The tasks of the jobs are lost some time after their agent ends.
+        self.callers = {name: one for name, one in self.callers.items() if "job" not in name}
         agent, host = self.c.agents[0], self.leader.host
         agent.kill()
         agent.reap()

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "mesos/v1/mesos.pb-c.h"
+#include "scheduler/state/batches/identity.h"
 #include "scheduler/state/command.h"
 
 #define MAKE(...) make_packed(COMMAND(__VA_ARGS__)->message)
@@ -102,10 +103,14 @@ static struct made random_put(struct draw *draw, const struct state *state, cons
     after.condition = (Conclave__Batches__After__Condition)(1 + below(draw, 3));
     terms.has_no_requeue = terms.no_requeue = state_config(state)->level >= 5 && !terms.retries && terms.max_running;
     uint8_t sealed[60] = {1};
-    return MAKE(batch_put, .terms = &terms, .role = (char *)(below(draw, 4) ? "*" : "a/b"), .name = (char *)"work",
-                .has_environment = state_config(state)->level >= 3 && kind % 2, .environment = {sizeof sealed, sealed},
-                .key = (char *)(below(draw, 4) ? "" : "key"), .owner = (char *)"somebody",
-                .has_held = below(draw, 8) == 0, .held = true, .has_root_right = true, .root_right = true);
+    const bool has_identity = state_config(state)->level >= JOB_IDENTITY_LEVEL && kind % 2;
+    const struct task *job = has_identity && other ? state_task(state, bits_next(&other->tasks, 0)) : NULL;
+    return MAKE(
+        batch_put, .terms = &terms, .role = (char *)(below(draw, 4) ? "*" : "a/b"), .name = (char *)"work",
+        .has_environment = state_config(state)->level >= 3 && kind % 2, .environment = {sizeof sealed, sealed},
+        .key = (char *)(below(draw, 4) ? "" : "key"), .owner = (char *)(has_identity ? "local:root" : "somebody"),
+        .identity = has_identity ? (char *)(kind == 1 ? "job" : "submit") : NULL, .by_job = job ? job->id : NULL,
+        .has_held = below(draw, 8) == 0, .held = true, .has_root_right = true, .root_right = true);
 }
 
 static struct made random_launch(struct draw *draw, const struct state *state, const struct batch *batch) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "role_random.h"
 
+#include "scheduler/state/batches/identity.h"
 #include "scheduler/state/command.h"
 
 #define ONE_OF(list) ((char *)(list)[below(draw, sizeof(list) / sizeof *(list))])
@@ -42,6 +43,8 @@ struct made role_random(struct draw *draw, const struct state *state) {
     size_t count = 1 + below(draw, 3);
     for (size_t i = 0; i < count; i++)
         terms_draw(draw, &terms[i]);
+    if (state_config(state)->level >= JOB_IDENTITY_LEVEL && count == 2)
+        terms[0].identity = (char *)job_identity_name(terms[0].weight_milli ? JOB_IDENTITY_SUBMIT : JOB_IDENTITY_UNSET);
     bool force = below(draw, 2);
     return make_packed(COMMAND(role_set, .n_roles = count, .roles = list, .has_force = force, .force = force)->message);
 }

@@ -11,7 +11,7 @@ target_link_libraries(conclave_state_world PUBLIC conclave_command_make PkgConfi
 
 conclave_test(test_tables SOURCES test_tables.c LIBS conclave_base)
 conclave_test(test_sets SOURCES test_sets.c LIBS conclave_base)
-foreach(name IN ITEMS cluster members frameworks agents drain tasks roles snapshot record bounds stock)
+foreach(name IN ITEMS cluster members frameworks agents drain tasks roles snapshot record bounds stock identity)
   conclave_test(test_state_${name} SOURCES test_state_${name}.c LIBS conclave_state_world)
 endforeach()
 conclave_test(test_state_batches SOURCES test_state_batches.c LIBS conclave_scheduler conclave_state_world conclave_wire)

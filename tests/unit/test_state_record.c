@@ -26,6 +26,7 @@
 #include "scheduler/state/volumes/volumes.h"
 #include "state_world.h"
 #include "wire/canonical.h"
+#include "wire/rights.h"
 
 static uint32_t below(void *ctx, uint32_t n) {
     return (uint32_t)rng_below(ctx, n);
@@ -97,6 +98,7 @@ static void batches_meet(unsigned (*met)[FIELDS_MAX]) {
         struct batch *batch = (struct batch *)(uintptr_t)state_batch_next(w.state, 0);
         struct task *task = (struct task *)(uintptr_t)state_task_next(w.state, 0);
         if (batch) batch->retry_next = 1; /* The random commands set neither. */
+        if (batch) batch->parent = batch->parent_task = batch->identity = JOB_IDENTITY_JOB; /* They rarely set these. */
         if (task) task->revocable = true;
         state_records(w.state, once, met);
         world_close(&w);
@@ -286,6 +288,8 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     struct role *role = role_get(w.state, state_role_next(w.state, 0)->number);
     role->weight_milli = role->max_services = role->max_copies = role->max_volumes = role->max_image_mb = 1;
     role->cpu_binding = true;
+    role->identity = JOB_IDENTITY_JOB;
+    ((struct principal *)record_put(w.state, RECORD_PRINCIPAL, ++w.state->principal_last))->batches_revoked = 1;
     text_set(&role->guarantee, "cpus:1");
     text_set(&role->limit, "cpus:2");
     text_set(&role->mounts, "nfs:files");

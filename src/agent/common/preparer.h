@@ -16,9 +16,10 @@
 #define PREPARER_EXIT_INVALID  4 /* of a start check: the task cannot start with this image */
 #define PREPARER_EXIT_UNFIT    5 /* of a start check: the task cannot start on this machine now */
 
-#define CACHE_DIRECTORY "cache" /* in the work directory */
-#define CACHE_LOCKS     "locks" /* in that */
-#define TASK_LAYER      "layer" /* beside the sandbox: what the task has changed in its image */
+#define CACHE_DIRECTORY "cache"    /* in the work directory */
+#define CACHE_LOCKS     "locks"    /* in that */
+#define TASK_LAYER      "layer"    /* beside the sandbox: what the task has changed in its image */
+#define TASK_IDENTITY   "identity" /* next to the sandbox (agent/store/identity_dir.h) */
 
 #define ORDER_MAGIC     0x4f534e43u /* "CNSO" */
 #define ORDER_BYTES_MAX (4u << 20)

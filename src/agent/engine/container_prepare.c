@@ -39,6 +39,7 @@ struct preparation {
     char cgroup_text[SPEC_CGROUPS_MAX][CGROUP_PATH_MAX + 128];
     char container_id[CONTAINER_ID_TEXT];
     char sandbox[TASK_PATH_MAX + 4096];
+    char identity[TASK_PATH_MAX + 4096];
     char runtime[PATH_MAX];
     char token[33];
     struct gpu_variables cards;
@@ -106,6 +107,13 @@ static void cgroups_name(struct preparation *p) {
         if (host->use[i] == CGROUP_USED) cgroup_name(p, cgroup_controller_names[i], host->base[0].dir);
 }
 
+static void identity_describe(struct preparation *p) {
+    char below[TASK_PATH_MAX];
+    identity_dir_path(p->path, p->task->key.task_id, below);
+    (void)snprintf(p->identity, sizeof p->identity, "%s/%s", p->on->store->work, below);
+    p->host.identity = (struct plan_identity){p->identity, p->on->identity->masters, p->on->token != NULL};
+}
+
 static void host_describe(struct preparation *p) {
     const struct store *store = p->on->store;
     char sandbox[TASK_PATH_MAX];
@@ -116,6 +124,7 @@ static void host_describe(struct preparation *p) {
     p->host.endpoint = p->on->endpoint;
     p->host.sandbox = p->sandbox;
     p->host.container_id = p->container_id;
+    if (p->on->identity) identity_describe(p);
     cgroups_name(p);
     const struct containment *c = p->on->containment;
     if (c->cards) gpus_describe(c->cards, p->on->cards, c->namespaces, &p->cards);
@@ -178,6 +187,7 @@ static int order_make(struct preparation *p, const struct launch *launch, struct
                                           .guards_mounts = guards_mounts,
                                           .subpaths = labels.subpaths,
                                           .proxy_directory = is_proxy ? proxy_directory : NULL,
+                                          .identity_directory = request.image ? p->host.identity.directory : NULL,
                                           .docker_process = labels.docker_process,
                                           .image_digest = launch->order->image_digest,
                                           .saved_image = launch->order->saved_image,
@@ -253,6 +263,9 @@ static int directory_make(struct preparation *p, const struct launch *launch) {
     int code = rc ? ERR_INVALID : ERR_IO; /* what fails from here on is no fault of the task */
     if (rc == 0) rc = directory_get(p, launch, &err);
     if (rc == 0) rc = task_dir_create(fd, p->path, p->task->key.task_id, p->host.switch_user ? &owner : NULL, &err);
+    if (rc == 0 && p->on->identity)
+        rc = identity_dir_create(fd, p->path, p->task->key.task_id, p->on->identity, p->on->token,
+                                 p->host.switch_user ? &owner : NULL, &err);
     if (rc == 0 && order.len) rc = container_dir_write(fd, p->path, PREPARER_ORDER, &order, &err);
     if (rc == 0 && waits_for_volumes(p->task)) rc = container_dir_text_write(fd, p->path, PREPARER_WAIT, "", &err);
     if (rc == 0 && p->task->executor) rc = executor_files_write(p, &err);

@@ -9,6 +9,7 @@
 #include "agent/common/cpu_mask.h"
 #include "agent/engine/retention.h"
 #include "agent/host/container_host.h"
+#include "agent/store/identity_dir.h"
 #include "agent/task/launch.h"
 #include "agent/store/store.h"
 #include "agent/task/workload.h"
@@ -20,12 +21,14 @@ struct prepare_host { /* borrowed */
     const struct containment *containment;
     const struct cgroup_host *groups; /* where the groups of containers are made */
     struct cgroup_spares *spares;
-    const char *endpoint;         /* HOST:PORT for the tasks' environment */
-    const char *executor_sandbox; /* relative to the work directory; NULL: the task has no executor */
-    uint64_t cards;               /* the cards that were chosen for it (task/gpus.h) */
-    struct cpu_mask cpu_mask;     /* the CPUs that were chosen for it (task/cpu_binding.h) */
-    uint64_t disk_promised_bytes; /* what other tasks have requested and not yet written */
-    bool role_pulls;              /* the image is pulled with credentials of the role */
+    const char *endpoint;                   /* HOST:PORT for the tasks' environment */
+    const char *executor_sandbox;           /* relative to the work directory; NULL: the task has no executor */
+    uint64_t cards;                         /* the cards that were chosen for it (task/gpus.h) */
+    struct cpu_mask cpu_mask;               /* the CPUs that were chosen for it (task/cpu_binding.h) */
+    uint64_t disk_promised_bytes;           /* what other tasks have requested and not yet written */
+    const struct cluster_contact *identity; /* NULL: the task has no identity */
+    const char *token;                      /* of that identity, or NULL */
+    bool role_pulls;                        /* the image is pulled with credentials of the role */
 };
 
 /* Makes the directory `path` (container_dir_path). On failure there is none, and *refusal is the outcome of a

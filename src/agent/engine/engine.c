@@ -9,6 +9,7 @@
 
 #include "agent/common/lease_file.h"
 #include "agent/engine/container_prepare.h"
+#include "agent/engine/identities.h"
 #include "agent/engine/pending_secrets.h"
 #include "agent/engine/reclaim.h"
 #include "agent/engine/recovery.h"
@@ -47,6 +48,7 @@ struct engine {
     struct lifecycle *lifecycle;
     struct executors *executors;
     struct pending_secrets secrets;
+    struct identities identities;
     struct cgroup_spares spares;
     struct engine_stats stats;
     uv_check_t turn_check;
@@ -106,6 +108,8 @@ static void on_second(uv_timer_t *timer) {
     struct engine *e = timer->data;
     if (executors_exist(e->executors)) e->flush_wanted = true;
     reporter_tick(e->reporter);
+    identities_ca_follow(&e->identities, e->options.tls);
+    identities_update(&e->identities, e->store->work_fd, e->tasks);
     cgroup_spares_tick(&e->spares, &e->options.scope->groups);
     if (e->reclaim) host_watch_work_lacks(e->host, reclaim_tick(e->reclaim));
     lifecycle_tick(e->lifecycle, host_watch_tick(e->host));
@@ -298,6 +302,7 @@ static int container_add(struct engine *e, const char *path, const struct launch
         task->cards = host->cards;
         task->cpu_mask = host->cpu_mask;
         if (e->reclaim) reclaim_task_added(e->reclaim, task);
+        task->has_identity = host->identity != NULL;
         task->secrets_fd = e->secrets.fd;
         e->secrets.fd = 0;
         task->awaits_lease = task->lease_ms != 0;
@@ -385,6 +390,9 @@ static int container_launch(struct engine *e, const struct launch *launch, struc
     if (lack) return refuse(refusal, TASK_FAILED, REASON_LAUNCH_FAILED, lack);
     host.disk_promised_bytes = e->reclaim ? reclaim_promised_bytes(e->reclaim) : 0;
     host.role_pulls = e->secrets.pulls;
+    const struct cluster_contact contact = identities_contact(&e->identities);
+    host.identity = e->secrets.identity ? &contact : NULL;
+    host.token = *e->secrets.token ? e->secrets.token : NULL;
     container_dir_path(&launch->tasks[0].key, path);
     int rc = gpus_take(e, launch, &host.cards, refusal);
     if (rc == 0 && launch->order->cpu_binding) rc = cpus_take(e, launch, &host.cpu_mask, refusal);
@@ -434,6 +442,11 @@ void engine_launch(struct engine *e, struct launch *launch) {
 
 int engine_secrets(struct engine *e, const uint8_t *payload, size_t len, struct err *err) {
     return pending_secrets_take(&e->secrets, payload, len, err);
+}
+
+void engine_masters_set(struct engine *e, char *const *masters, size_t n) {
+    identities_masters_set(&e->identities, masters, n);
+    identities_ca_follow(&e->identities, e->options.tls);
 }
 
 void engine_restart_allow(struct engine *e, const struct launch_key *key, const struct restart_policy *policy,
@@ -633,6 +646,7 @@ static int recover(struct engine *e, struct err *err) {
 }
 
 static void parts_free(struct engine *e) {
+    identities_done(&e->identities);
     pending_secrets_drop(&e->secrets);
     executors_free(e->executors);
     if (e->lifecycle) lifecycle_free(e->lifecycle);

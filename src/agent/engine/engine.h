@@ -31,12 +31,14 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "net/net.h"
+#include "net/tls.h"
 
 struct engine;
 
 struct engine_options {
     uv_loop_t *loop;
     struct net *net;                            /* on the loop; borrowed */
+    const struct tls *tls;                      /* borrowed; NULL: none */
     struct store *store;                        /* borrowed */
     struct tasks_scope *scope;                  /* borrowed */
     const struct containment *containment;      /* what this host permits; borrowed */
@@ -89,6 +91,8 @@ int engine_launch_preview(struct engine *e, const struct launch *launch, bool ro
                           struct err *err);
 /* Takes a frame SECRETS for the launch that follows. An error says that it is malformed. */
 int engine_secrets(struct engine *e, const uint8_t *payload, size_t len, struct err *err);
+/* Takes the masters' HTTP addresses, for tasks with an identity (identities.h). */
+void engine_masters_set(struct engine *e, char *const *masters, size_t n);
 /* Kills the task. An unknown launch is reported as TASK_KILLED and can no longer start. A `grace_ms` of UINT64_MAX
  * selects the task's own grace period. */
 void engine_kill(struct engine *e, const struct launch_key *key, uint64_t grace_ms);

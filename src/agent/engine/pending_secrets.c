@@ -2,6 +2,7 @@
 #include "agent/engine/pending_secrets.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -16,7 +17,7 @@
 
 void pending_secrets_drop(struct pending_secrets *held) {
     if (held->fd) (void)close(held->fd);
-    *held = (struct pending_secrets){0};
+    explicit_bzero(held, sizeof *held);
 }
 
 /* Returns the bytes of the variables, and writes them unless `to` is NULL. */
@@ -52,6 +53,8 @@ static void secrets_keep(struct pending_secrets *held, const Conclave__Secrets__
     int fd = secrets->failure ? 0 : file_make(secrets, payload, len);
     held->launch = (struct launch_id){secrets->launch->index, secrets->launch->n, secrets->launch->k};
     held->fd = fd < 0 ? 0 : fd;
+    held->identity = secrets->identity;
+    if (secrets->token) (void)snprintf(held->token, sizeof held->token, "%s", secrets->token);
     if (fd < 0) (void)err_sys(&held->failure, errno, "The agent cannot store the task's secrets");
     if (secrets->failure) (void)err_set(&held->failure, ERR_INVALID, "%.250s", secrets->failure);
     for (size_t i = 0; i < secrets->n_items; i++) {

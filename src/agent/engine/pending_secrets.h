@@ -4,12 +4,15 @@
 #define CONCLAVE_AGENT_ENGINE_PENDING_SECRETS_H
 
 #include "agent/task/launch.h"
+#include "net/credential.h"
 
 struct pending_secrets { /* begins as all zeros */
     struct launch_id launch;
-    int fd;             /* SHIM_FD_SECRETS; 0: none */
-    bool pulls;         /* it has credentials of registries */
-    struct err failure; /* why the launch cannot have them; code 0: it can */
+    int fd;                              /* SHIM_FD_SECRETS; 0: none */
+    bool pulls;                          /* it has credentials of registries */
+    bool identity;                       /* the task has one */
+    char token[CREDENTIAL_SECRET_BYTES]; /* of that identity, or "" */
+    struct err failure;                  /* why the launch cannot have them; code 0: it can */
 };
 
 /* Takes a frame SECRETS in the place of the one before. ERR_PARSE and its like: the frame is malformed. */

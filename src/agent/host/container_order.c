@@ -132,6 +132,7 @@ static void order_print(const struct container_order *o, const struct spec *spec
     m.unmade_paths = lend(o->unmade_paths);
     m.subpaths = lend(o->subpaths);
     m.proxy_directory = lend(o->proxy_directory);
+    m.identity_directory = lend(o->identity_directory);
     m.has_docker_process = m.docker_process = o->docker_process;
     m.storage = lend(o->storage), m.n_storage = o->storage_n;
     m.checks = checks;

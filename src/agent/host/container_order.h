@@ -34,10 +34,11 @@ struct container_order { /* all borrowed; paths are absolute */
     const char *image_check, *image_volumes;          /* as struct task_labels has them */
     const char *shared_paths;                         /* LABEL_SHARED_PATHS, or NULL */
     bool guards_mounts;
-    const char *unmade_paths;    /* LABEL_HOST_PATHS, or NULL */
-    const char *subpaths;        /* LABEL_SUBPATHS, or NULL */
-    const char *proxy_directory; /* to mount for the proxy, or NULL */
-    bool docker_process;         /* LABEL_DOCKER_PROCESS */
+    const char *unmade_paths;       /* LABEL_HOST_PATHS, or NULL */
+    const char *subpaths;           /* LABEL_SUBPATHS, or NULL */
+    const char *proxy_directory;    /* to mount for the proxy, or NULL */
+    const char *identity_directory; /* to mount in an image, or NULL */
+    bool docker_process;            /* LABEL_DOCKER_PROCESS */
 };
 
 /* Appends the order's file to `ret`. With an image the commands of `spec` become those of the runtime. */

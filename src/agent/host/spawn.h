@@ -29,6 +29,7 @@ struct spawn {                             /* all borrowed; paths are absolute *
     const char *directory;                 /* of the launch, in the work directory: the shim's working directory */
     const char *sandbox;                   /* the same directory or one in it: what the task sees of them */
     const char *tmp;                       /* becomes the task's /tmp and /var/tmp */
+    bool has_identity;                     /* the task also sees that directory (agent/store/identity_dir.h) */
     const char *resolv_conf;               /* covers the host's; NULL: as `containment` says */
     char *mark, *network_mark;             /* its two variables (strays.h); NULL: none */
     bool replaceable;                      /* it also gets STRAY_REPLACEABLE */

@@ -9,11 +9,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/common/preparer.h"
 #include "agent/host/gpu_host.h"
 #include "agent/shim/shim.h"
 
 /* The tmpfs over the work directory is tiny, so writes fail with ENOSPC. Nobody would ever find a file there. */
-#define COVER_OPTIONS "mode=0755,size=4k,nr_inodes=8"
+#define COVER_OPTIONS "mode=0755,size=4k,nr_inodes=9"
 
 /* Covers the host's directory with the task's own. The host's stays open as `as`: URIs are fetched from there. */
 static int tmp_cover(const char *tmp, const char *target, int as) {
@@ -29,13 +30,18 @@ static int shm_cover(void) {
     return errno == ENOENT ? 0 : -1; /* a host without it */
 }
 
+/* Turns the path of a sandbox into that of the identity next to it. The buffer has space for that. */
+static void identity_path_make(char *sandbox) {
+    memcpy(strrchr(sandbox, '/') + 1, TASK_IDENTITY, sizeof TASK_IDENTITY);
+}
+
 /* Covers the work directory with an empty one, in which only the path to the sandbox is made. */
 static int work_cover(const struct spawn *s) {
     char path[PATH_MAX];
     size_t directory = strlen(s->directory), len = strlen(s->sandbox);
     const char *below =
         s->sandbox[directory] ? s->sandbox + directory + 1 : "."; /* is still reached from where we are */
-    if (len >= sizeof path) return errno = ENAMETOOLONG, -1;
+    if (len + sizeof TASK_IDENTITY >= sizeof path) return errno = ENAMETOOLONG, -1;
     memcpy(path, s->sandbox, len + 1);
     (void)umask(022); /* the task's user must get through, whatever umask the agent has */
     if (mount("work", s->work, "tmpfs", MS_NOSUID | MS_NODEV, COVER_OPTIONS) != 0) return -1;
@@ -44,8 +50,10 @@ static int work_cover(const struct spawn *s) {
         if (mkdir(path, 0755) != 0 && errno != EEXIST) return -1;
         *slash = '/';
     }
-    if (mkdir(path, 0755) != 0) return -1;
-    return mount(below, path, NULL, MS_BIND, NULL);
+    if (mkdir(path, 0755) != 0 || mount(below, path, NULL, MS_BIND, NULL) != 0) return -1;
+    if (!s->has_identity) return 0;
+    identity_path_make(path);
+    return mkdir(path, 0755) != 0 ? -1 : mount(path + directory + 1, path, NULL, MS_BIND, NULL);
 }
 
 /* Not even root can open a device on a mount with "nodev". An image's mounts of it inherit that. */

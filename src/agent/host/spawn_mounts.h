@@ -5,8 +5,8 @@
  *   /etc/resolv.conf   one that names the agent's name server, with --dns; in an executor's network, the executor's
  *   /tmp, /var/tmp     Both are the directory .tmp of its sandbox.
  *   /dev/shm           a file system of its own, whose pages count in the task's memory and go with it
- *   work directory     empty but for the path to the task's own sandbox; files of the agent and of other tasks are not
- *                      there
+ *   work directory     empty but for the path to the task's own sandbox and identity; files of the agent and of other
+ *                      tasks are not there
  *
  * The shim itself reaches its directory through its working directory, which lies below what is mounted here. */
 #ifndef CONCLAVE_AGENT_HOST_SPAWN_MOUNTS_H

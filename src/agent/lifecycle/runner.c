@@ -276,6 +276,7 @@ static int shim_start(struct runner *r, const struct instance *task, int notice_
         .directory = directory,
         .sandbox = sandbox,
         .tmp = tmp,
+        .has_identity = task->has_identity,
         .resolv_conf = resolv_conf_find(r, task->attached ? NULL : task->network_of, resolv_conf, sizeof resolv_conf),
         .mark = marked ? (char *)mark.data : NULL,
         .network_mark = r->network_mark,

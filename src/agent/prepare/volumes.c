@@ -18,6 +18,7 @@
 #include "agent/prepare/secret_files.h"
 #include "agent/prepare/storage.h"
 #include "base/check.h"
+#include "wire/secrets/job_identity.h"
 #include "wire/overlay/proxy_file.h"
 #include "wire/uri.h"
 
@@ -109,6 +110,18 @@ static int proxy_file_mount(struct job *job, struct mounts *mounts, struct err *
                       MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOEXEC | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOSUID, err);
 }
 
+/* A container may change its user, so every user in it can read the token. The task's directory is first closed to
+ * the users of the host. */
+static int identity_mount(struct job *job, struct mounts *mounts, struct err *err) {
+    job->step = "mount the job's identity";
+    int source = path_open(AT_FDCWD, job->order->identity_directory, O_PATH | O_DIRECTORY, 0);
+    if (source < 0 || fchmodat(source, "..", 0700, 0) != 0 ||
+        (fchmodat(source, JOB_TOKEN_FILE, 0444, 0) != 0 && errno != ENOENT))
+        return err_sys(err, errno, "opening %.150s", job->order->identity_directory);
+    return mounts_add(mounts, source, JOB_IDENTITY_MOUNT,
+                      MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOEXEC | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOSUID, err);
+}
+
 int mounts_open(struct job *job, const char *image, struct mounts *mounts, struct err *err) {
     struct container_request *r = &job->request;
     const struct mounted *opened = mounts->items + mounts->n;
@@ -122,6 +135,7 @@ int mounts_open(struct job *job, const char *image, struct mounts *mounts, struc
     for (size_t i = 0; rc == 0 && i < r->volume_n; i++)
         if (r->volumes[i].kind == VOLUME_SECRET) rc = mount_points_add(job, &opened[i], opened + r->volume_n, err);
     if (rc == 0 && job->order->proxy_directory) rc = proxy_file_mount(job, mounts, err);
+    if (rc == 0 && job->order->identity_directory) rc = identity_mount(job, mounts, err);
     return rc ? rc : host_mounts_report(job, err);
 }
 

@@ -13,7 +13,7 @@ struct mounts {
         const char *target; /* absolute, or relative to the sandbox */
         bool directory;
         uint64_t attributes;
-    } items[CONTAINER_LIST_MAX + 5]; /* and the files of /etc, and the proxy's file */
+    } items[CONTAINER_LIST_MAX + 6]; /* and the files of /etc, the proxy's file and a job's identity */
 };
 
 /* Adds the job's volumes, parents before what lies in them. The caller sees the host's files. `image` is the path

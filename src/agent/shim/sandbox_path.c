@@ -2,6 +2,7 @@
 #include "agent/shim/sandbox_path.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <sched.h>
 #include <string.h>
@@ -9,6 +10,9 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "agent/common/mount_calls.h"
+#include "agent/common/preparer.h"
 
 /* Returns the length of the highest directory above `path` that the user cannot pass through; 0: none. The kernel is
  * asked, because the mode does not show ACLs. */
@@ -45,6 +49,7 @@ int sandbox_path_open(const struct spec *spec) {
     memcpy(path, spec->sandbox, len + 1);
     size_t closed = closed_length(spec, path);
     if (!closed || unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0) return 0;
+    int identity = sys_open_tree(AT_FDCWD, "../" TASK_IDENTITY, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
     path[closed] = '\0';
     if (mount("passage", path, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755,size=4k") != 0) return 0;
     path[closed] = '/';
@@ -52,5 +57,8 @@ int sandbox_path_open(const struct spec *spec) {
     int rc = directories_make(path, closed);
     (void)umask(mask);
     /* The working directory is still the sandbox. Its volumes and secrets are mounts below it. */
-    return rc || mount(".", path, NULL, MS_BIND | MS_REC, NULL) != 0 ? -1 : chdir(path);
+    if (rc || mount(".", path, NULL, MS_BIND | MS_REC, NULL) != 0 || chdir(path) != 0) return -1;
+    if (identity < 0) return 0;
+    if (mkdir("../" TASK_IDENTITY, 0755) != 0) return -1;
+    return sys_move_mount(identity, "", AT_FDCWD, "../" TASK_IDENTITY, MOVE_MOUNT_F_EMPTY_PATH);
 }

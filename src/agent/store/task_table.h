@@ -103,6 +103,7 @@ struct instance {
     bool has_volumes;           /* It mounts a named volume, or a host path that is not a system path. */
     bool replaceable;           /* It is a copy of a service without volumes, which can run anywhere. */
     bool restartable;           /* It is a copy of a service that the leader may let the agent restart. */
+    bool has_identity;          /* Its shim is to mount one (identity_dir.h). It is not recovered. */
     bool needs_secrets;         /* It cannot start without a frame SECRETS. */
     bool has_storage;           /* It mounts shared storage. */
     bool custom_executor;       /* It gets SHUTDOWN instead of SIGTERM. */

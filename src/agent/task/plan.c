@@ -9,6 +9,7 @@
 #include "wire/check_info.h"
 #include "wire/executor_info.h"
 #include "wire/health_check.h"
+#include "wire/secrets/job_identity.h"
 #include "wire/resources_mesos.h"
 #include "wire/resources_use.h"
 #include "wire/task_container.h"
@@ -192,6 +193,23 @@ static bool fence_set(const struct launch_key *key, struct arena *arena, struct 
     return text && env_set(ret, arena, "CONCLAVE_FENCE", text);
 }
 
+static bool path_set(struct spec_command *to, struct arena *arena, const char *name, const char *directory,
+                     const char *file) {
+    char path[PATH_MAX];
+    return snprintf(path, sizeof path, "%s/%s", directory, file) < (int)sizeof path && env_set(to, arena, name, path);
+}
+
+/* These prevail over the task's own, which may have been copied from the job that submitted it. */
+static bool identity_set(const struct plan_identity *identity, bool has_image, struct arena *arena,
+                         struct spec_command *ret) {
+    const char *directory = has_image ? JOB_IDENTITY_MOUNT : identity->directory;
+    if (!env_set(ret, arena, JOB_MASTERS_VARIABLE, identity->masters) ||
+        !path_set(ret, arena, JOB_MASTERS_FILE_VARIABLE, directory, JOB_MASTERS_FILE))
+        return false;
+    return !identity->has_token || (path_set(ret, arena, JOB_TOKEN_FILE_VARIABLE, directory, JOB_TOKEN_FILE) &&
+                                    path_set(ret, arena, JOB_CA_FILE_VARIABLE, directory, JOB_CA_FILE));
+}
+
 static int env_plan(const Mesos__V1__TaskInfo *task, const struct launch_key *key, const struct plan_host *host,
                     struct arena *arena, struct spec_command *ret, struct workload_outcome *refusal) {
     bool plain = !container_image(task->container); /* An image has its own PATH, HOME and users. */
@@ -359,6 +377,8 @@ int plan_make(const Mesos__V1__TaskInfo *task, const struct launch_key *key, con
     if (rc == 0) rc = env_plan(task, key, host, arena, &ret->command, refusal);
     if (rc == 0 && host->cards && !gpus_set(host->cards, &request, arena, &ret->command)) rc = env_full(refusal);
     if (rc == 0 && host->leased && !fence_set(key, arena, &ret->command)) rc = env_full(refusal);
+    if (rc == 0 && host->identity.directory && !identity_set(&host->identity, request.image, arena, &ret->command))
+        rc = env_full(refusal);
     if (rc == 0) rc = check_plan(task, arena, ret, refusal);
     if (rc == 0) rc = info_check_plan(task, arena, ret, refusal);
     if (rc == 0) rc = labels_plan(task, ret, refusal);

@@ -13,6 +13,12 @@
 #include "wire/container_request.h"
 #include "wire/resources.h"
 
+struct plan_identity {     /* see wire/secrets/job_identity.h */
+    const char *directory; /* absolute; NULL: the task has no identity */
+    const char *masters;
+    bool has_token;
+};
+
 struct plan_host {    /* facts of the agent; borrowed */
     const char *role; /* of the launch; NULL: plan_role */
     const char *agent_id;
@@ -30,7 +36,8 @@ struct plan_host {    /* facts of the agent; borrowed */
     size_t cgroup_n;
     const struct gpu_variables *cards; /* NULL: the agent gives out no cards */
     uint64_t pids;                     /* as many processes and threads may it have */
-    const char *token;                 /* of a custom executor; NULL for anything else */
+    struct plan_identity identity;
+    const char *token; /* of a custom executor; NULL for anything else */
 };
 
 /* The user who shall run it: CommandInfo.user, else the framework's. Never NULL; "" when neither names one. */

@@ -15,6 +15,7 @@
 #include "cli/batch/lines.h"
 #include "cli/batch/usage_checks.h"
 #include "cli/batch/wait.h"
+#include "cli/client/connection.h"
 #include "cli/service/flags.h"
 #include "cli/service/role_hints.h"
 #include "cli/slurm/reads.h"
@@ -36,6 +37,7 @@ struct run {
     bool detach, script, no_requeue;
     bool no_requeue_required; /* The flag is on the command line, and not only in the script. */
     const char *array, *lines_path, *time, *priority, *export;
+    const char *identity;
     struct slurm_script slurm;
     uint64_t gang, retries, max_running;
     struct flag_list secrets, after[AFTER(SAME_INDEX) + 1]; /* the second by their condition */
@@ -85,6 +87,8 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
          "expose a secret to tasks; TO is a file path or the name of an environment variable"},
         {"export", FLAG_STRING, &r->export, 1, 0, false, "LIST",
          "environment variables to pass to tasks (stored encrypted): ALL, NAME or NAME=VALUE"},
+        {"identity", FLAG_STRING, &r->identity, 1, 40, false, "KIND",
+         "give tasks a credential: none, job, or submit to let them submit batches (default: the role's setting)"},
         {"timeout", FLAG_ABSENT,
          .help = "use --time to limit each task, or conclave batch wait --timeout to limit the wait"},
         {"jobs,j", FLAG_ABSENT, .help = "use --max-running N to limit concurrent tasks"},
@@ -165,7 +169,8 @@ static int spec_make(struct run *r, struct arena *arena, struct err *err) {
     if (service_flags_apply(&r->flags, &task, arena, err)) return ERR_INVALID;
     if (task.has_count)
         return err_set(err, ERR_INVALID, "deploy.replicas: not supported for batches; use --array 1-N to run N tasks");
-    if (!r->spec.user && !r->spec.image) r->spec.user = (char *)options_user();
+    /* The masters give a batch that a job submits the user of that job. */
+    if (!r->spec.user && !r->spec.image && !connection_get()->by_job) r->spec.user = (char *)options_user();
     r->batch.role = task.role;
     r->batch.terms.spec = &r->spec;
     r->typed = (struct batch_typed){.words = r->flags.words,
@@ -205,6 +210,9 @@ static int terms_make(struct run *r, struct arena *arena, struct err *err) {
     conclave__batches__terms__init(terms);
     if (!!r->array + !!r->lines_path + !!r->gang > 1)
         return err_set(err, ERR_INVALID, "--array, --lines and --gang are mutually exclusive");
+    r->batch.identity = job_identity_parse(r->identity);
+    if (r->identity && !r->batch.identity)
+        return err_set(err, ERR_INVALID, "--identity: invalid value '%s'; expected " JOB_IDENTITY_CHOICES, r->identity);
     if (numbers_read(r, terms, err) || spec_make(r, arena, err)) return ERR_INVALID;
     if (r->array && batch_array_read(r->array, arena, terms, err)) return err_wrap(err, "--array");
     if (compose_batch_finish(&r->batch, arena, err) || batch_terms_read(terms, &policy, err)) return ERR_INVALID;
@@ -317,7 +325,7 @@ static void cpu_binding_report(const struct run *r, const Batch *batch) {
     fprintf(stderr,
             "conclave: note: the job will see all CPUs of its machine; to limit it to the CPUs it requests, run "
             "conclave role set '%s' --cpu-binding on\n",
-            r->batch.role ? r->batch.role : "*");
+            batch->role);
 }
 
 /* Returns the last answer. A batch that its key has found gets all lines again, and the masters compare them. */

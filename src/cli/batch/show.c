@@ -108,6 +108,8 @@ static void after_print(struct batch_client *c, const Conclave__BatchApi__After 
 static void terms_print(struct batch_client *c, const Batch *b) {
     char figure[32];
     say("command    %s", b->command);
+    if (b->identity) say("identity   %s", b->identity);
+    if (b->has_parent) say("parent     batch %" PRIu64, b->parent);
     if (b->array) say("indices    %s", b->array);
     if (b->peers) say("peers      %s", b->peers);
     say("role       %s, priority %" PRId32, b->role, b->priority);

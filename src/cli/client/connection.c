@@ -62,6 +62,7 @@ void connection_set(const struct connection *connection) {
     current.learns_cluster = connection->learns_cluster;
     current.direct = connection->direct;
     current.by_login = connection->by_login;
+    current.by_job = connection->by_job;
     current.https = !*admin_socket && (connection->https || *ca || *token);
     socket_cluster_note();
 }

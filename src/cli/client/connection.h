@@ -16,6 +16,7 @@ struct connection {      /* NULL and "" mean none */
     const char *cluster; /* with a CA: the cluster ID that a master's certificate must name */
     bool learns_cluster; /* if `cluster` is empty, the first verified master sets it */
     bool by_login;       /* the token is that of conclave login */
+    bool by_job;         /* the token is that of the job in which this command runs */
     bool https;          /* also without a CA and a token */
     bool direct;         /* never reach a master through another one */
 };

@@ -109,7 +109,11 @@ static bool file_has_key_of(const char *path, const X509 *wanted) {
 }
 
 bool login_shares_ca(const struct login *login, const char *ca_path) {
-    BIO *file = login->has_ca ? BIO_new_file(login->path, "r") : NULL;
+    return login->has_ca && ca_files_overlap(login->path, ca_path);
+}
+
+bool ca_files_overlap(const char *path, const char *ca_path) {
+    BIO *file = BIO_new_file(path, "r");
     bool found = false;
     for (X509 *cert; file && !found && (cert = PEM_read_bio_X509(file, NULL, NULL, NULL)); X509_free(cert))
         found = file_has_key_of(ca_path, cert);

@@ -41,5 +41,7 @@ bool login_cluster_differs(const struct login *login, const char *cluster);
 bool login_has_master(const struct login *login, const char *address);
 /* Returns whether the login and the PEM file have a CA certificate in common. */
 bool login_shares_ca(const struct login *login, const char *ca_path);
+/* Whether two PEM files have a certificate with the same public key. */
+bool ca_files_overlap(const char *path, const char *ca_path);
 
 #endif

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/hex.h"
+#include "cli/client/job_context.h"
 #include "cli/client/settings.h"
 #include "cli/client/connection.h"
 #include "cli/client/contexts.h"
@@ -77,6 +78,7 @@ static int context_read(struct options *o, struct known *k, struct err *err) {
     const char *variable = getenv("CONCLAVE_CONTEXT");
     struct err cause;
     if (!o->context || o->context == variable) o->context = or_else(leading_context, or_else(variable, NULL));
+    if (o->context && !strcmp(o->context, JOB_CONTEXT)) return 0;
     contexts_list(&k->contexts);
     const char *name = or_else(o->context, k->contexts.current);
     int rc = context_load(name, &k->login, &cause);
@@ -190,16 +192,62 @@ static bool knows_several_clusters(const struct known *k) {
     return true;
 }
 
+/* ---- inside a job ---- */
+
+static void job_connect(const struct job_context *job) {
+    connection_set(&(struct connection){.ca = job->ca, .token = job->token, .by_job = *job->token != '\0'});
+    memset(&chosen, 0, sizeof chosen);
+}
+
+static void job_use(struct options *o, const struct job_context *job) {
+    o->masters_by = MASTERS_BY_JOB;
+    masters_take(o, job->masters, job->master_count);
+    job_connect(job);
+}
+
+bool options_use_job(struct options *o) {
+    struct job_context job;
+    if (!job_context_read(&job)) return false;
+    job_use(o, &job);
+    return true;
+}
+
+/* The job's identity is the fallback for a command without a credential of its own. A job inherits CONCLAVE_MASTERS and
+ * CONCLAVE_CA from its submitter, so they may name the job's cluster by other addresses, or by a file that this host
+ * lacks. The token is sent only to masters of the job's CA, whichever addresses are used. */
+static bool job_fall_back(struct options *o, const struct known *k) {
+    struct job_context job;
+    if (k->context || setting_get(k, NULL, "CONCLAVE_TOKEN") || setting_get(k, NULL, "CONCLAVE_SOCKET")) return false;
+    if (o->manages_contexts || !job_context_read(&job)) return false;
+    const char *ca = setting_get(k, o->ca, "CONCLAVE_CA");
+    if (ca && access(ca, R_OK) == 0 && !(job.ca && ca_files_overlap(job.ca, ca))) return false;
+    bool is_job_cluster = masters_overlap(o, job.masters, job.master_count);
+    if (o->masters_by > MASTERS_BY_ENVIRONMENT || (o->masters_by == MASTERS_BY_ENVIRONMENT && is_job_cluster))
+        job_use(o, &job);
+    else if (is_job_cluster || (o->masters_by == MASTERS_BY_ENVIRONMENT && *job.token))
+        job_connect(&job);
+    else
+        return false;
+    return true;
+}
+
 int options_masters_read(struct options *o, struct err *err) {
     struct known known = {.context = NULL};
     int rc = context_read(o, &known, err);
     if (rc) return rc;
+    if (o->context && !strcmp(o->context, JOB_CONTEXT)) {
+        if (options_use_job(o)) return 0;
+        return err_set(err, ERR_INVALID,
+                       "the context " JOB_CONTEXT
+                       " exists only in a job with an identity: see conclave batch run --help");
+    }
     known_read(&known);
     if (o->masters_text) o->masters_text = setting_get(&known, o->masters_text, "CONCLAVE_MASTER");
     const char *text = setting_get(&known, o->masters_text, "CONCLAVE_MASTERS");
     rc = masters_choose(o, text, &known, err);
     if (rc) return rc;
     if (text) context_match(o, &known);
+    if (job_fall_back(o, &known)) return 0;
     if (o->masters_by == MASTERS_BY_FILE) text = known.settings.master;
     connection_choose(o, text && strcasestr(text, "https://"), &known);
     (void)snprintf(chosen.context, sizeof chosen.context, "%s", or_else(known.context, ""));
@@ -240,6 +288,7 @@ int masters_silent(const struct options *o, const char *why, struct err *err) {
         [MASTERS_BY_FLAG] = "check --master and make sure the masters are running",
         [MASTERS_BY_ENVIRONMENT] = "check CONCLAVE_MASTERS and make sure the masters are running",
         [MASTERS_BY_LOGIN] = "the addresses were saved by conclave login; to clear them, run conclave logout",
+        [MASTERS_BY_JOB] = "the masters are stopped, or unreachable from the network of this job",
         [MASTERS_BY_FILE] =
             "check the master setting in /etc/conclave/conclave.conf and make sure the masters are running",
         [MASTERS_BY_HOST] = "the masters configured for this host are stopped or unreachable",

@@ -20,6 +20,7 @@ enum masters_by {
     MASTERS_BY_FLAG,        /* --master */
     MASTERS_BY_ENVIRONMENT, /* CONCLAVE_MASTERS */
     MASTERS_BY_LOGIN,       /* conclave login */
+    MASTERS_BY_JOB,         /* job_context.h */
     MASTERS_BY_FILE,        /* settings.h */
     MASTERS_BY_HOST,        /* masters and agents that run on this host: net/host_file.h */
     MASTERS_BY_DEV          /* nobody: they would be those of conclave dev */
@@ -65,6 +66,9 @@ struct options {
 int options_parse(const struct flag *table, struct options *o, int argc, char **argv, int *ret_rest, int *ret_exit);
 /* Finds the masters as `enum masters_by` says, and chooses the connection. options_parse does this too. */
 int options_masters_read(struct options *o, struct err *err);
+/* Uses the masters and the credential of the job in which this command runs, whatever else is configured. Returns
+ * false, and changes nothing, if the command does not run in a job with an identity. */
+bool options_use_job(struct options *o);
 /* Selects a context as --context does, for a flag that precedes the command. */
 void options_set_context(const char *name);
 /* Returns the context that options_masters_read has chosen, or "". */

@@ -93,6 +93,8 @@ static void roles_print(const struct options *o, const Conclave__Roles__Roles *l
         (void)printf("\nIts pushed images may use %u MB on each agent.\n", list->roles[0]->max_image_mb);
     if (one && list->roles[0]->cpu_binding)
         (void)puts("\nCPU binding is on: each batch task runs on only as many CPUs as it requests.");
+    if (one && list->roles[0]->identity)
+        (void)printf("\nThe default identity of its batches is %s.\n", list->roles[0]->identity);
     if (one && list->roles[0]->snapshot_bytes)
         (void)printf("\nIts volume snapshots use %s.\n", size_text(list->roles[0]->snapshot_bytes, (char[24]){0}));
     if (one) waiters_print(list);

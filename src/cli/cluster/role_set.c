@@ -11,6 +11,7 @@
 #include "cli/term/print.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/volumes/volumes.h"
+#include "wire/rights.h"
 
 #define NOT_GIVEN     UINT64_MAX
 #define LEADERLESS_MS 10000
@@ -62,6 +63,12 @@ static int cpu_binding_check(const char *text, Conclave__Roles__Terms *ret, stru
     return err_set(err, ERR_INVALID, "--cpu-binding: invalid value '%.40s': must be on or off", text);
 }
 
+static int identity_check(const char *text, Conclave__Roles__Terms *ret, struct err *err) {
+    ret->identity = (char *)text;
+    if (!text || job_identity_parse(text)) return 0;
+    return err_set(err, ERR_INVALID, "--identity: invalid value '%.40s': must be " JOB_IDENTITY_CHOICES, text);
+}
+
 static void list_change_print(const char *what, const char *before, const char *now) {
     before = before ? before : "none";
     now = now ? now : "none";
@@ -104,6 +111,10 @@ static int terms_send(const struct options *o, Conclave__Roles__Terms *terms, bo
     arena_init(&arena, 2 * (size_t)CLIENT_ANSWER_MAX);
     const Conclave__Roles__Roles *before = roles_ask(o, &arena);
     int rc = terms_post(o, terms, force, &err);
+    if (rc == ERR_INVALID && terms->identity && !*terms->identity) { /* Older masters reject the key. */
+        terms->identity = NULL;
+        rc = terms_post(o, terms, force, &err);
+    }
     if (rc == ERR_INVALID && terms->has_cpu_binding && !terms->cpu_binding) { /* Older masters reject the key. */
         terms->has_cpu_binding = false;
         rc = terms_post(o, terms, force, &err);
@@ -138,6 +149,7 @@ int role_set_main(int argc, char **argv) {
     static struct flag_list guarantees, limits, mounts;
     static char guarantee_scratch[LIST_BYTES], limit_scratch[LIST_BYTES], mounts_scratch[LIST_BYTES];
     const char *weight = NULL, *guarantee = NULL, *limit = NULL, *cpu_binding = NULL;
+    const char *identity = NULL;
     uint64_t services = NOT_GIVEN, copies = NOT_GIVEN, volumes = NOT_GIVEN, image_mb = NOT_GIVEN;
     bool force = false;
     const struct flag table[] = {
@@ -159,18 +171,23 @@ int role_set_main(int argc, char **argv) {
          "shared storage that the role may mount: nfs:SERVER,..., or none"},
         {"cpu-binding", FLAG_STRING, &cpu_binding, 1, 40, false, "on|off",
          "run each batch task on only as many CPUs as it requests (default: off)"},
+        {"identity", FLAG_STRING, &identity, 1, 40, false, "KIND",
+         "credential for batches that do not choose one: none, job or submit (default: none)"},
         {"force", FLAG_BOOL, &force, .help = "allow a limit below current usage or a guarantee above cluster capacity"},
         {0}};
     Conclave__Roles__Terms terms = CONCLAVE__ROLES__TERMS__INIT;
     struct err err = {0};
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
+    /* That variable is meant for the submissions of this user, and must not change a role by accident. */
+    if (identity == getenv("CONCLAVE_IDENTITY")) identity = NULL;
     if (weight_check(weight, &terms, &err) || cpu_binding_check(cpu_binding, &terms, &err) ||
+        identity_check(identity, &terms, &err) ||
         amounts_check("guarantee", &guarantees, guarantee_scratch, &guarantee, &err) ||
         amounts_check("limit", &limits, limit_scratch, &limit, &err) ||
         mounts_check(&mounts, mounts_scratch, &terms.mounts, &err))
         return usage_error(&err);
-    if (!weight && !guarantee && !limit && !terms.mounts && !cpu_binding &&
+    if (!weight && !identity && !guarantee && !limit && !terms.mounts && !cpu_binding &&
         (services & copies & volumes & image_mb) == NOT_GIVEN) {
         (void)err_set(&err, ERR_INVALID, "specify at least one setting, such as --weight, --guarantee or --limit");
         return usage_error(&err);
@@ -194,7 +211,7 @@ int role_reset_main(int argc, char **argv) {
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     terms.role = argv[rest];
-    terms.guarantee = terms.limit = terms.mounts = (char *)"";
+    terms.guarantee = terms.limit = terms.mounts = terms.identity = (char *)"";
     terms.has_weight = terms.has_max_services = terms.has_max_copies = terms.has_max_volumes = terms.has_max_image_mb =
         true;
     terms.has_cpu_binding = true;

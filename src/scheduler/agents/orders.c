@@ -15,6 +15,7 @@
 #include "scheduler/node/keyring.h"
 #include "scheduler/agents/volume_orders.h"
 #include "scheduler/state/backups/saved_images.h"
+#include "scheduler/state/batches/identity.h"
 #include "scheduler/state/quota.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/obligations.h"
@@ -191,6 +192,9 @@ void agents_secrets_send(struct agents *a, struct agent_link *l, const struct ta
     if (!(l->capabilities & CAPABILITY_HOLDS_SECRETS) ||
         !secret_payload_make(state, keyring_keys(a->lead->keyring), task, version_of(state, task), &secrets))
         return;
+    /* Without TLS a cluster has no users, and no client sends a token. */
+    if (secrets.message.identity && link_identity(l->link))
+        secret_payload_token_add(state, keyring_keys(a->lead->keyring), task, &secrets);
     Conclave__Secrets__Parcel message = secrets.message;
     message.launch = id;
     if (message.failure) message.n_items = 0;
@@ -224,6 +228,7 @@ static void launch_send(struct agents *a, struct link *link, const struct task *
 
 _Static_assert(CAPABILITY_MOUNTS_SUBPATHS == CONCLAVE__LINK__CAPABILITY__MOUNTS_SUBPATHS, "as in link.proto");
 _Static_assert(CAPABILITY_MOUNTS_STORAGE == CONCLAVE__LINK__CAPABILITY__MOUNTS_STORAGE, "as in link.proto");
+_Static_assert(CAPABILITY_GIVES_IDENTITY == CONCLAVE__LINK__CAPABILITY__GIVES_IDENTITY, "as in link.proto");
 _Static_assert(CAPABILITY_KEEPS_IMAGES == CONCLAVE__LINK__CAPABILITY__KEEPS_IMAGES, "as in link.proto");
 
 /* A container without routes is checked on its first public port (port_report.h, port_reasons.c). */
@@ -247,6 +252,9 @@ void agents_send_launch(struct agents *a, const struct task *task) {
     const struct version *version = version_of(a->lead->state, task);
     size_t storage_count = version ? version->parsed->n_storage : 0;
     if (storage_count && !(l->capabilities & CAPABILITY_MOUNTS_STORAGE)) return;
+    if (task->in_batch && batch_of_task(a->lead->state, task)->identity &&
+        !(l->capabilities & CAPABILITY_GIVES_IDENTITY))
+        return;
     if (!may_join(a->lead->state, l, task)) return;
     Conclave__Link__Fence fence = agents_fence(a->lead);
     Conclave__Log__LaunchId id = agents_launch_id(task->launch);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/node/job_token.h"
 #include "wire/secrets/environment.h"
 #include "wire/secrets/task_secrets.h"
 #include "scheduler/state/batches/environment.h"
@@ -162,9 +163,20 @@ bool secret_payload_make(const struct state *state, const struct keys *keys, con
     else
         task_items_add(&p, task);
     if (ret->failure.code) ret->message.failure = ret->failure.text;
-    if (ret->message.n_items || ret->message.failure) return true;
+    ret->message.has_identity = ret->message.identity = batch && batch->identity;
+    if (ret->message.n_items || ret->message.failure || ret->message.identity) return true;
     secret_payload_done(ret);
     return false;
+}
+
+void secret_payload_token_add(const struct state *state, const struct keys *keys, const struct task *task,
+                              struct secret_payload *secrets) {
+    char *token = memory(secrets, CREDENTIAL_SECRET_BYTES);
+    if (job_token_make(state, keys, task, token) == 0)
+        secrets->message.token = token;
+    else if (!secrets->message.failure)
+        secrets->message.failure =
+            (char *)"The leader cannot decrypt the key of the job's identity: resubmit the batch";
 }
 
 void secret_payload_for_pull(const struct state *state, const struct keys *keys, const char *role, const char *name,
@@ -195,6 +207,7 @@ void secret_payload_mounts_add(const struct state *state, const char *role, cons
 void secret_payload_done(struct secret_payload *secrets) {
     for (size_t i = 0; i < secrets->message.n_items; i++)
         explicit_bzero(secrets->message.items[i]->value.data, secrets->message.items[i]->value.len);
+    if (secrets->message.token) explicit_bzero(secrets->message.token, strlen(secrets->message.token));
     arena_done(&secrets->arena);
 }
 

@@ -21,6 +21,9 @@ struct secret_payload {
  * ends with secret_payload_done, which wipes the values. */
 bool secret_payload_make(const struct state *state, const struct keys *keys, const struct task *task,
                          const struct version *version, struct secret_payload *ret);
+/* Adds the token of a task whose payload has `identity` set. */
+void secret_payload_token_add(const struct state *state, const struct keys *keys, const struct task *task,
+                              struct secret_payload *secrets);
 /* Opens only the registry credentials in the role's secret `name`, if any, for a pre-pull. Check ret->failure. */
 void secret_payload_for_pull(const struct state *state, const struct keys *keys, const char *role, const char *name,
                              struct secret_payload *ret);

@@ -9,6 +9,8 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/user_share.h"
+#include "scheduler/api/job_access.h"
+#include "scheduler/node/job_token.h"
 
 #define LOCAL "local:" /* no principal's name has a colon */
 
@@ -58,12 +60,19 @@ void access_user_find(const struct leader *lead, const char *name, struct caller
         caller_init(ret, name, p ? p->rights : "");
 }
 
-static void master_identify(const struct leader *lead, const struct http_request *r, struct caller *ret) {
+static bool master_identify(const struct leader *lead, const struct http_request *r, struct caller *ret,
+                            struct refusal *ret_refusal) {
     const char *name = http_request_header(r, CREDENTIAL_ACTING_FOR);
+    if (name && job_name_task(name)) return job_caller_find(lead, job_name_task(name), ret, ret_refusal);
     if (name)
         access_user_find(lead, name, ret);
     else
         caller_init(ret, "", "view"); /* it asks for itself */
+    return true;
+}
+
+static bool is_of_job(const struct leader *lead, const struct credential *credential) {
+    return job_name_task(credential->name) && access_checked(lead);
 }
 
 bool access_identify(const struct master_parts *parts, const struct http_request *r, bool mesos_api,
@@ -78,10 +87,7 @@ bool access_identify(const struct master_parts *parts, const struct http_request
         local_identify(r->uid, &pass->caller);
         return true;
     }
-    if (is_member(lead, &r->identity)) {
-        master_identify(lead, r, &pass->caller);
-        return true;
-    }
+    if (is_member(lead, &r->identity)) return master_identify(lead, r, &pass->caller, ret_refusal);
     if (is_master_asking_status(lead, r)) {
         caller_init(&pass->caller, "", "view");
         return true;
@@ -92,6 +98,9 @@ bool access_identify(const struct master_parts *parts, const struct http_request
                            "master, or run conclave status as root on this master");
     const struct evidence evidence = {credential_of(r), r->secure, r->loopback, mesos_api, r->peer};
     pass->credential = evidence.credential;
+    if (is_of_job(lead, &evidence.credential))
+        return evidence_is_admissible(lead, &evidence, ret_refusal) &&
+               job_authenticate(lead, &evidence.credential, &pass->caller, ret_refusal);
     return authenticate(lead, &evidence, &pass->caller, ret_refusal);
 }
 
@@ -100,22 +109,30 @@ const struct caller *access_caller(const struct http_request *request) {
 }
 
 struct review {
-    const struct state *state;
+    const struct leader *lead;
     bool cut_off;
 };
+
+static bool job_pass_holds(const struct review *review, const struct caller_job *job) {
+    struct caller now;
+    struct refusal refusal;
+    return !review->cut_off && job_caller_find(review->lead, job->task, &now, &refusal) &&
+           now.job.identity >= job->identity;
+}
 
 static bool pass_holds(void *ctx, const void *note) {
     const struct review *review = ctx;
     const struct pass *pass = note;
+    if (caller_is_job(&pass->caller)) return job_pass_holds(review, &pass->caller.job);
     if (!strncmp(pass->caller.name, LOCAL, strlen(LOCAL))) return true;
     const struct principal *p = pass->credential.scheme == CREDENTIAL_NONE
-                                    ? state_principal(review->state, pass->caller.name)
-                                    : principal_of(review->state, &pass->credential);
+                                    ? state_principal(review->lead->state, pass->caller.name)
+                                    : principal_of(review->lead->state, &pass->credential);
     return p && !review->cut_off && rights_kept(pass->caller.rights, p->rights);
 }
 
 void access_review(const struct master_parts *parts, struct http_server *server, bool cut_off) {
-    struct review review = {parts->lead->state, cut_off};
+    struct review review = {parts->lead, cut_off};
     if (parts->tls && access_checked(parts->lead)) http_server_review(server, pass_holds, &review);
 }
 
@@ -133,10 +150,14 @@ uint64_t access_body_owner(const struct leader *lead, const struct http_request 
     const struct credential credential = credential_of(head);
     const struct principal *p = principal_of(lead->state, &credential);
     struct caller caller;
-    if (is_member(lead, &head->identity))
-        master_identify(lead, head, &caller);
-    else
-        caller_init(&caller, p ? p->name : "", p ? p->rights : "");
+    struct refusal refusal;
+    caller_init(&caller, p ? p->name : "", p ? p->rights : "");
+    if (is_member(lead, &head->identity)) {
+        caller_init(&caller, "", "");
+        (void)master_identify(lead, head, &caller, &refusal);
+    } else if (is_of_job(lead, &credential)) {
+        (void)job_authenticate(lead, &credential, &caller, &refusal);
+    }
     return owner_of(&caller);
 }
 

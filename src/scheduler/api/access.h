@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Who may do what. Each route names the right that it needs (routes.c), and it is checked before the handler runs.
  *
- * A request is that of a user of the admin socket, of a master, of a principal with a secret, or of nobody. A master
- * may name the principal that it acts for. The caller is noted on the exchange, so that its stream can be cut later. */
+ * A request is that of a user of the admin socket, of a master, of a principal with a secret, of a job
+ * (job_access.h), or of nobody. A master may name the principal or the job that it acts for. The caller is noted on the
+ * exchange, so that its stream can be cut later. */
 #ifndef CONCLAVE_SCHEDULER_API_ACCESS_H
 #define CONCLAVE_SCHEDULER_API_ACCESS_H
 

@@ -23,6 +23,7 @@
 #include "scheduler/api/dispatch.h"
 #include "scheduler/api/event_streams.h"
 #include "scheduler/api/file_reads.h"
+#include "scheduler/api/job_access.h"
 #include "scheduler/api/marathon.h"
 #include "scheduler/api/relay.h"
 #include "scheduler/api/routes.h"
@@ -297,6 +298,8 @@ static const struct route *request_admit(struct api *api, const struct http_requ
         return NULL;
     }
     enum right right = route_right(route, r->method);
+    if (known && caller_is_job(access_caller(r)) && right != RIGHT_ANYBODY)
+        known = job_may_use(access_caller(r), route_operation(route, r->method), &refusal);
     if (known && caller_require(access_caller(r), right, &refusal)) return route;
     if (refusal.status == 401 && right == RIGHT_ANYBODY) return route;
     if (route->flags & ROUTE_PROBE) return route;

@@ -10,6 +10,7 @@
 #include "mesos/v1/master.pb-c.h"
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/handlers.h"
+#include "scheduler/state/batches/identity.h"
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/images.h"
 #include "scheduler/state/quota.h"
@@ -222,6 +223,8 @@ void serve_update_roles(struct call *call) {
         to->cpu_binding = from->cpu_binding;
         to->has_cpu_binding =
             from->cpu_binding || (from->has_cpu_binding && state_config(call->lead->state)->level >= CPU_BINDING_LEVEL);
+        if (from->identity && (*from->identity || state_config(call->lead->state)->level >= JOB_IDENTITY_LEVEL))
+            to->identity = from->identity;
         to->has_weight_milli = from->has_weight;
         if (from->weight != 0) rc = weight_read(from->weight, to, &err);
     }

@@ -13,6 +13,7 @@
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/relay.h"
 #include "scheduler/frameworks/events.h"
+#include "scheduler/state/batches/batches.h"
 #include "wire/nested_call.h"
 #include "wire/protobuf.h"
 
@@ -43,7 +44,8 @@ static const char *file_name(const char *task, const char *path, char ret[128]) 
 static const struct task *task_asked(const struct call *call) {
     const char *id = call->args->task;
     const struct task *task = task_find(call, call->args->framework, id);
-    if (task && !task->is_executor && state_agent(call->lead->state, task->agent)) return task;
+    bool visible = task && caller_sees_task(call->caller, call->lead->state, task);
+    if (visible && state_agent(call->lead->state, task->agent)) return task;
     call_reply_format(call, 404, "Task '%s' not found on any machine: check the task= and framework= parameters", id);
     return NULL;
 }
@@ -69,6 +71,12 @@ static bool asks_for_output(const struct call *call) {
     return strcmp(api_verb(call->operation), "browse") != 0 && (!strcmp(path, "stdout") || !strcmp(path, "stderr"));
 }
 
+/* A job names a task of a batch that it owns, or lists by a prefix that includes the number of such a batch. */
+static bool job_reads(const struct call *call, const char *task_id) {
+    const struct batch *batch = state_batch(call->lead->state, batch_number_in(task_id));
+    return batch && caller_owns_batch(call->caller, call->lead->state, batch);
+}
+
 /* False: the caller may not read it, or there is none. The call is answered then. */
 static bool sandbox_asked(const struct call *call, bool of_task, struct sandbox *ret) {
     *ret = (struct sandbox){.task = call->args->task};
@@ -80,8 +88,11 @@ static bool sandbox_asked(const struct call *call, bool of_task, struct sandbox 
     } else if (!sandbox_on_machine(call, ret)) {
         return false;
     }
-    ret->output_only = !caller_owns_framework(call->caller, ret->framework);
-    if (!caller_reads_logs(call->caller, ret->framework))
+    bool is_job = caller_is_job(call->caller);
+    ret->output_only = !is_job && !caller_owns_framework(call->caller, ret->framework);
+    if (is_job && !job_reads(call, of_task ? ret->task : call->args->prefix))
+        call_reply_text(call, 403, "A job can read only its own files and those of the batches that it submitted");
+    else if (!is_job && !caller_reads_logs(call->caller, ret->framework))
         call_reply_format(call, 403,
                           "The %s '%s' belongs to another user: only its owner and administrators can read its files",
                           of_task ? "task" : "framework", of_task ? ret->task : ret->framework->id);
@@ -179,6 +190,11 @@ static void exec_pass(const struct call *call, const struct task *task, Mesos__V
                         "Expecting a nested container call with a 'container_id' that does not set 'parent'");
         return;
     }
+    /* Both options run as root in the container, which the job itself may not be. */
+    if (caller_is_job(call->caller) && (nested_option(&nested, NESTED_USER) || nested_option(&nested, NESTED_TOOL))) {
+        call_reply_text(call, 403, "A job cannot choose a user or copy files: use plain conclave exec");
+        return;
+    }
     if (*nested.id->value)
         nested.id->parent = container;
     else
@@ -195,7 +211,10 @@ void serve_exec_in_task(struct call *call) {
     const struct task *task = task_asked(call);
     if (!task) return;
     Mesos__V1__ContainerID *container = container_of_task(call, task, call->arena);
-    if (!caller_owns_framework(call->caller, state_framework(call->lead->state, task->framework)))
+    bool is_job = caller_is_job(call->caller);
+    if (is_job && batch_number_in(task->id) != call->caller->job.batch)
+        call_reply_text(call, 403, "A job can run commands only in the tasks of its own batch");
+    else if (!is_job && !caller_owns_framework(call->caller, state_framework(call->lead->state, task->framework)))
         call_reply_format(call, 403,
                           "Task '%s' belongs to another user: only its owner and administrators can run commands in it",
                           task->id);

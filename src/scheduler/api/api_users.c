@@ -25,9 +25,13 @@ static Conclave__Admin__Principal principal_row(const struct principal *p) {
 void serve_get_current_user(struct call *call) {
     const struct principal *p = state_principal(call->lead->state, call->principal);
     Conclave__Admin__Principal row = CONCLAVE__ADMIN__PRINCIPAL__INIT;
-    if (p) row = principal_row(p);
+    if (p && !caller_is_job(call->caller)) row = principal_row(p);
     row.name = (char *)call->principal;
     row.rights = (char *)call->caller->rights;
+    if (caller_is_job(call->caller)) {
+        row.kind = (char *)"job";
+        row.rights = (char *)job_identity_name(call->caller->job.identity);
+    }
     reply_message(call->x, &row.base);
 }
 

@@ -14,6 +14,8 @@
 #include "net/http_upload.h"
 #include "net/master_headers.h"
 #include "scheduler/api/access.h"
+#include "scheduler/api/job_access.h"
+#include "scheduler/node/job_token.h"
 #include "wire/nested_call.h"
 #include "wire/pushed_image.h"
 #include "wire/volume_stream.h"
@@ -175,6 +177,11 @@ static bool relay_start(const struct relay *wanted, const struct http_client_req
     const struct master_parts *parts = wanted->call.parts;
     struct relay *r = relay_slot_take(wanted) ? malloc(sizeof *r) : NULL;
     if (!r) return false;
+    char job[CREDENTIAL_NAME_BYTES];
+    if (caller_is_job(wanted->call.caller)) {
+        job_name_make(wanted->call.caller->job.task, job);
+        fields[0].value = job;
+    }
     *r = *wanted;
     r->call.arena = NULL;
     for (size_t i = 0; i < plain->field_n; i++)
@@ -416,9 +423,10 @@ static void exec_failed(struct relay *r, const struct http_client_answer *answer
 void relay_exec(const struct call *call, const struct agent *agent, const struct buf *body, bool streams) {
     struct relay relay = {
         .call = *call, .kind = streams ? RELAY_EXEC_STREAMS : RELAY_EXECS, .failed = exec_failed, .records = streams};
-    const struct http_field fields[] = {
-        {"Content-Type", "application/x-protobuf"},
-        {NESTED_RIGHTS_HEADER, caller_may(call->caller, RIGHT_ADMIN) ? "admin" : call->caller->rights}};
+    struct caller user = *call->caller;
+    if (caller_is_job(&user)) job_submitter_find(call->lead->state, call->caller->job.batch, &user);
+    const struct http_field fields[] = {{"Content-Type", "application/x-protobuf"},
+                                        {NESTED_RIGHTS_HEADER, caller_may(&user, RIGHT_ADMIN) ? "admin" : user.rights}};
     const struct http_client_request request = {.address = agent->http,
                                                 .method = "POST",
                                                 .target = "/api/v1",

@@ -35,7 +35,8 @@ bool relay_is_member(const struct leader *lead, const char *address);
 bool relay_is_available(const struct call *call);
 /* Gets `target` from an agent, or answers 502. With a file name the answer is a download of any length. */
 void relay_agent(const struct call *call, const struct agent *agent, const char *target, const char *file_name);
-/* Hands a packed call of wire/nested_call.h to an agent, with the caller's rights. The answer is in JSON. */
+/* Hands a packed call of wire/nested_call.h to an agent, with the rights of the caller, or of a job's submitter. The
+ * answer is in JSON. */
 void relay_exec(const struct call *call, const struct agent *agent, const struct buf *body, bool streams);
 /* Hands a save or a piece of a load to an agent, at full speed. With a file name the answer is a download. */
 void relay_volume(const struct call *call, const struct agent *agent, const char *target, const char *file_name);

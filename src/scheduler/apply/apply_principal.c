@@ -5,6 +5,7 @@
 #include "scheduler/apply/apply.h"
 #include "scheduler/apply/operations/apply_cluster_op.h"
 #include "scheduler/state/authors.h"
+#include "scheduler/state/batches/identity.h"
 #include "services/spec/authority.h"
 
 static enum outcome_code unknown(struct apply *a, const char *name) {
@@ -30,6 +31,11 @@ static void secret_set(const struct apply *a, struct principal *p, ProtobufCBina
     p->expires_wall_ms = lifetime_ms ? a->wall_ms + lifetime_ms : 0;
 }
 
+/* The batches that exist now were submitted with a token that is being revoked, or by an earlier user of this name. */
+static void job_identities_revoke(const struct apply *a, struct principal *p) {
+    if (a->state->config.level >= JOB_IDENTITY_LEVEL) p->batches_revoked = a->state->batch_last;
+}
+
 enum outcome_code apply_principal_add(struct apply *a, const Conclave__Log__PrincipalAdd *c) {
     char rights[RIGHTS_BYTES] = "";
     struct err err;
@@ -47,6 +53,7 @@ enum outcome_code apply_principal_add(struct apply *a, const Conclave__Log__Prin
     text_set(&p->rights, rights);
     p->created_wall_ms = a->wall_ms;
     secret_set(a, p, c->secret_hash, c->lifetime_ms);
+    job_identities_revoke(a, p);
     principal_index(a->state, p);
     return OUTCOME_OK;
 }
@@ -74,6 +81,7 @@ enum outcome_code apply_principal_secret(struct apply *a, const Conclave__Log__P
     if (!known) return unknown(a, c->name);
     if (fault) return apply_refuse(a, "%s", fault);
     struct principal *p = tally_touch(a->state, RECORD_PRINCIPAL, known->number);
+    if (!c->keep_old_ms) job_identities_revoke(a, p);
     memcpy(p->old_secret_hash, p->secret_hash, sizeof p->secret_hash);
     p->old_expires_wall_ms = c->keep_old_ms ? a->wall_ms + c->keep_old_ms : 0;
     if (p->expires_wall_ms && p->expires_wall_ms < p->old_expires_wall_ms) p->old_expires_wall_ms = p->expires_wall_ms;

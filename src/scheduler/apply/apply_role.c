@@ -10,6 +10,7 @@
 #include "scheduler/state/bounds.h"
 #include "services/spec/storage_grants.h"
 #include "wire/resources_compose.h"
+#include "wire/rights.h"
 
 #define TERMS_MAX 1000 /* in one command */
 #define FORCE     "; use --force to override"
@@ -21,6 +22,7 @@ struct draft {
     const char *mounts;
     uint32_t weight_milli, max_image_mb, counts[QUOTA_COUNTS];
     bool cpu_binding;
+    uint32_t identity;
     /* For each of the plan's names, its place in the guarantee and in the limit, from 1; 0: it is not there. */
     uint8_t in_guarantee[QUOTA_NAMES_MAX], in_limit[QUOTA_NAMES_MAX];
     struct draft *above; /* the nearest among the drafts */
@@ -42,7 +44,8 @@ struct plan {
 
 static bool draft_is_set(const struct draft *d) {
     return d->weight_milli || d->quota->guarantee.count || d->quota->limit.count || d->counts[COUNT_SERVICES] ||
-           d->counts[COUNT_COPIES] || d->counts[COUNT_VOLUMES] || *d->mounts || d->max_image_mb || d->cpu_binding;
+           d->counts[COUNT_COPIES] || d->counts[COUNT_VOLUMES] || *d->mounts || d->max_image_mb || d->identity ||
+           d->cpu_binding;
 }
 
 /* ---- the drafts ---- */
@@ -53,6 +56,7 @@ static struct draft draft_of(const struct role *role) {
                           .mounts = role->mounts,
                           .max_image_mb = role->max_image_mb,
                           .cpu_binding = role->cpu_binding,
+                          .identity = role->identity,
                           .weight_milli = role->weight_milli,
                           .counts = {role->max_services, role->max_copies, role->max_volumes}};
 }
@@ -80,6 +84,9 @@ static enum outcome_code terms_read(struct plan *p, const Conclave__Log__RoleTer
     if (t->has_max_volumes) d->counts[COUNT_VOLUMES] = t->max_volumes;
     if (t->has_max_image_mb) d->max_image_mb = t->max_image_mb;
     if (t->has_cpu_binding) d->cpu_binding = t->cpu_binding;
+    if (t->identity) d->identity = job_identity_parse(t->identity);
+    if (t->identity && *t->identity && !d->identity)
+        return apply_refuse(p->a, "Invalid identity '%.20s': must be " JOB_IDENTITY_CHOICES, t->identity);
     if (d->weight_milli > WEIGHT_MAX) return apply_refuse(p->a, "The weight of %.60s must not exceed 1000000", t->role);
     if (t->guarantee && resources_amounts_parse(t->guarantee, &own->guarantee, &err))
         return apply_refuse(p->a, "Guarantee for %.40s: %.100s", t->role, err.text);
@@ -281,9 +288,10 @@ static bool draft_write(struct state *state, const struct draft *d, struct role 
     const struct draft before = draft_of(role);
     (void)resources_amounts_text(&d->quota->guarantee, guarantee);
     (void)resources_amounts_text(&d->quota->limit, limit);
-    if (before.weight_milli == d->weight_milli && before.max_image_mb == d->max_image_mb &&
-        !memcmp(before.counts, d->counts, sizeof d->counts) && !strcmp(role->guarantee, guarantee) &&
-        !strcmp(role->limit, limit) && !strcmp(role->mounts, d->mounts) && before.cpu_binding == d->cpu_binding)
+    if (before.weight_milli == d->weight_milli && before.identity == d->identity &&
+        before.max_image_mb == d->max_image_mb && !memcmp(before.counts, d->counts, sizeof d->counts) &&
+        !strcmp(role->guarantee, guarantee) && !strcmp(role->limit, limit) && !strcmp(role->mounts, d->mounts) &&
+        before.cpu_binding == d->cpu_binding)
         return false;
     role_touch(state, role);
     role->weight_milli = d->weight_milli;
@@ -292,6 +300,7 @@ static bool draft_write(struct state *state, const struct draft *d, struct role 
     role->max_volumes = d->counts[COUNT_VOLUMES];
     role->max_image_mb = d->max_image_mb;
     role->cpu_binding = d->cpu_binding;
+    role->identity = d->identity;
     text_set(&role->guarantee, guarantee);
     text_set(&role->limit, limit);
     if (d->terms->mounts) text_set(&role->mounts, d->terms->mounts);

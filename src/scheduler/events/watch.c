@@ -25,6 +25,7 @@
 #include "wire/canonical.h"
 #include "wire/resources_reserved.h"
 #include "scheduler/events/schedule_news.h"
+#include "wire/rights.h"
 
 /* Keys of the first fields of mesos.v1.TaskStatus. */
 enum { KEY_TASK_ID = 0x0a, KEY_STATE = 0x10, KEY_DATA = 0x1a, KEY_MESSAGE = 0x22 };
@@ -638,6 +639,9 @@ static void tell_role(struct event_watch *w, const struct state *state, const ch
                        role->max_image_mb);
     if (role && !strcmp(role->name, name) && role->cpu_binding)
         (void)snprintf(text + strlen(text), sizeof text - strlen(text), ", with CPU binding");
+    if (role && !strcmp(role->name, name) && role->identity)
+        (void)snprintf(text + strlen(text), sizeof text - strlen(text), ", with the job identity %s",
+                       job_identity_name(role->identity));
     tell(w, EVENT_role_changed, text);
 }
 

@@ -38,13 +38,7 @@ static bool transport_allowed(const struct state *state, const struct evidence *
            networks_contain(state_config(state)->plain_http, peer.host);
 }
 
-bool authenticate(const struct leader *lead, const struct evidence *e, struct caller *ret,
-                  struct refusal *ret_refusal) {
-    if (!access_checked(lead)) {
-        *ret = caller_unchecked;
-        return true;
-    }
-    caller_init(ret, "", "");
+bool evidence_is_admissible(const struct leader *lead, const struct evidence *e, struct refusal *ret_refusal) {
     if (!state_config(lead->state)->set)
         return refusal_set(ret_refusal, 503,
                            "This master has no cluster state yet: try another master, or run conclave status as root "
@@ -64,6 +58,17 @@ bool authenticate(const struct leader *lead, const struct evidence *e, struct ca
         return refusal_set(
             ret_refusal, 401,
             "Authentication required: run conclave login, or send the header 'Authorization: Bearer TOKEN'");
+    return true;
+}
+
+bool authenticate(const struct leader *lead, const struct evidence *e, struct caller *ret,
+                  struct refusal *ret_refusal) {
+    if (!access_checked(lead)) {
+        *ret = caller_unchecked;
+        return true;
+    }
+    caller_init(ret, "", "");
+    if (!evidence_is_admissible(lead, e, ret_refusal)) return false;
     const struct principal *p = principal_of(lead->state, &e->credential);
     if (!p)
         return refusal_set(ret_refusal, 401,

@@ -27,6 +27,8 @@ struct refusal {
 bool access_checked(const struct leader *lead);
 /* Returns the principal whose secret this is, unless it has expired; or NULL. */
 const struct principal *principal_of(const struct state *state, const struct credential *credential);
+/* The part of authenticate() that precedes the check of the secret, in a cluster that checks access. */
+bool evidence_is_admissible(const struct leader *lead, const struct evidence *evidence, struct refusal *ret_refusal);
 /* Finds the caller, who is nobody after a refusal. Status 401: the credentials are missing or wrong. 403: use HTTPS. */
 bool authenticate(const struct leader *lead, const struct evidence *evidence, struct caller *ret,
                   struct refusal *ret_refusal);

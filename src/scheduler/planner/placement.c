@@ -10,6 +10,7 @@
 #include "scheduler/planner/sharing.h"
 #include "scheduler/state/backups/backups.h"
 #include "scheduler/state/batches/batches.h"
+#include "scheduler/state/batches/identity.h"
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/images.h"
 #include "scheduler/state/services/locks.h"
@@ -207,6 +208,7 @@ struct placement placement_judge(const struct state *state, const struct version
 /* ---- batches ---- */
 
 static const char *batch_ability_missing(const struct batch *batch, const struct agent *agent) {
+    if (batch->identity && !(agent->capabilities & CAPABILITY_GIVES_IDENTITY)) return "give a job an identity";
     if (batch->environment.len && !(agent->capabilities & CAPABILITY_HOLDS_SECRETS)) return "support secrets";
     return ability_missing(batch->parsed->spec, false, agent);
 }

@@ -20,6 +20,7 @@
 void question_restrict(struct question *q, const struct caller *caller) {
     q->restricted = !caller_may(caller, RIGHT_ADMIN);
     if (q->restricted) caller_init(&q->caller, caller_may(caller, RIGHT_RUN) ? caller->name : "", caller->rights);
+    if (caller_is_job(caller)) q->caller = *caller;
 }
 
 const struct caller *question_caller(const struct question *q) {
@@ -27,6 +28,7 @@ const struct caller *question_caller(const struct question *q) {
 }
 
 static bool caller_same(const struct caller *a, const struct caller *b) {
+    if (a->job.batch != b->job.batch || a->job.identity != b->job.identity) return false;
     return !strcmp(a->name, b->name) && !strcmp(a->rights, b->rights);
 }
 
@@ -122,10 +124,11 @@ static size_t tasks_named(const struct question *q, const struct state *state, c
                           uint64_t *ret) {
     const struct task *newest = state_task_by_id(state, f->number, q->task);
     size_t n = 0;
-    if (executor_id_of(q->task)) return 0;
+    if (executor_id_of(q->task) || (newest && !caller_sees_task(question_caller(q), state, newest))) return 0;
     if (newest && !(q->live && newest->completed)) ret[n++] = newest->number;
     for (const struct task *t = framework_completed_first(f); t && !q->live; t = framework_completed_after(f, t))
-        if (t != newest && !strcmp(t->id, q->task)) ret[n++] = t->number;
+        if (t != newest && !strcmp(t->id, q->task) && caller_sees_task(question_caller(q), state, t))
+            ret[n++] = t->number;
     return n;
 }
 

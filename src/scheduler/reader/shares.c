@@ -10,6 +10,7 @@
 #include "scheduler/reader/least_offer.h"
 #include "scheduler/reader/quota_reasons.h"
 #include "scheduler/reader/role_waits.h"
+#include "scheduler/state/batches/identity.h"
 #include "scheduler/state/domains.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/holdings.h"
@@ -411,6 +412,8 @@ static void role_write(struct json_writer *w, const struct question *q, const st
     member_u64(w, "services", tally->services);
     json_key(w, "fair_share");
     json_double(w, fair_share_of(view->state, tallies, role));
+    enum job_identity identity = role_job_identity(view->state, role->name);
+    if (identity) member_string(w, "identity", job_identity_name(identity));
     if (role_binds_cpus(view->state, role->name)) member_bool(w, "cpu_binding", true);
     terms_write(w, role, tally, &c->total);
     role_waits_write(w, waits, role);

@@ -188,6 +188,10 @@
  * skipping them. */
 #define LEVEL_FIELDS(X)                                                                                                \
     X(log, config, 1000, STATE_LEVEL_MAX + 1)                                                                          \
+    X(log, batch_put, 1900, 6)                                                                                         \
+    X(log, batch_put, 1901, 6)                                                                                         \
+    X(log, batch_change, 1901, 6)                                                                                      \
+    X(log, role_terms, 1900, 6)                                                                                        \
     X(log, command, 6, 6)                                                                                              \
     X(log, deployment, 1400, 6)                                                                                        \
     X(log, deployment, 1300, 6)                                                                                        \

@@ -22,7 +22,8 @@
     X(6, secret_hash, BYTES16)                                                                                         \
     X(7, expires_wall_ms, U64) /* of the secret; 0: never */                                                           \
     X(8, old_secret_hash, BYTES16)                                                                                     \
-    X(9, old_expires_wall_ms, U64) /* 0: there is no old secret */
+    X(9, old_expires_wall_ms, U64) /* 0: there is no old secret */                                                     \
+    X(1900, batches_revoked, U64)  /* batches up to this number cannot act for the user (batches/identity.h) */
 
 struct principal {
     PRINCIPAL_RECORD(RECORD_FIELD_MEMBER)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "scheduler/state/batches/identity.h"
 #include "scheduler/state/images.h"
 #include "scheduler/state/state_private.h"
 #include "scheduler/state/volumes/replicas.h"
@@ -205,7 +206,7 @@ uint32_t state_quota_roles(const struct state *state) {
 
 bool role_is_set(const struct role *role) {
     return role->weight_milli || role_has_quota(role) || role->max_services || role->max_copies || role->max_volumes ||
-           *role->mounts || role->max_image_mb || role->cpu_binding;
+           *role->mounts || role->max_image_mb || role->identity || role->cpu_binding;
 }
 
 bool role_binds_cpus(const struct state *state, const char *name) {
@@ -248,6 +249,8 @@ const char *quota_fault(const struct state *state, const struct role *role) {
     if (*role->mounts && (state->config.level < STORAGE_LEVEL || storage_grants_check(role->mounts, NULL)))
         return "mounts";
     if (role->max_image_mb && state->config.level < IMAGE_LIMITS_LEVEL) return "an image limit below its feature level";
+    if (role->identity > JOB_IDENTITY_SUBMIT || (role->identity && state->config.level < JOB_IDENTITY_LEVEL))
+        return "job identity";
     if (role->cpu_binding && state->config.level < CPU_BINDING_LEVEL) return "CPU binding below its feature level";
     return amounts_read(role->guarantee, &amounts) && amounts_read(role->limit, &amounts) ? NULL : "quota";
 }

@@ -266,7 +266,8 @@
     X(202, max_volumes, U32)                                                                                           \
     X(540, mounts, TEXT)                                                                                               \
     X(693, max_image_mb, U32)                                                                                          \
-    X(1240, cpu_binding, FLAG)
+    X(1240, cpu_binding, FLAG)                                                                                         \
+    X(1900, identity, U32) /* enum job_identity */
 
 /* Ordered by size, for there may be millions. The last six rows have no member of their own: they share the compact
  * ones of struct task, and are read by task_role, task_resources, task_info, task_status, task_kill_grace_ms and

@@ -18,4 +18,10 @@ bool caller_sees_framework(const struct caller *caller, const struct framework *
 bool caller_sees_role(const struct caller *caller, const char *role);
 bool caller_sees_task(const struct caller *caller, const struct state *state, const struct task *task);
 
+/* A job sees its own batch. One that may submit sees all batches of its role, and owns those that it has submitted. */
+struct batch;
+bool caller_sees_batch(const struct caller *caller, const struct state *state, const struct batch *batch);
+/* Whether it may read the batch's variables, input lines and files. */
+bool caller_owns_batch(const struct caller *caller, const struct state *state, const struct batch *batch);
+
 #endif

@@ -108,13 +108,17 @@ static int key_read(const struct tree_item *item, struct arena *arena, struct co
         t->has_no_requeue = t->no_requeue = !strcmp(text, "true");
         return t->no_requeue || !strcmp(text, "false") ? 0 : err_set(err, ERR_PARSE, "must be true or false");
     }
+    if (!strcmp(key, "identity")) {
+        b->identity = job_identity_parse(text);
+        return b->identity ? 0 : err_set(err, ERR_PARSE, "must be " JOB_IDENTITY_CHOICES);
+    }
     if (!strcmp(key, "held")) {
         b->held = !strcmp(text, "true");
         return b->held || !strcmp(text, "false") ? 0 : err_set(err, ERR_PARSE, "must be true or false");
     }
     return err_set(err, ERR_PARSE,
                    "unknown key; valid keys are task, name, key, array, lines, gang, time_limit_ms, retries, priority, "
-                   "max_running, no_requeue, after, held and " INHERITED_KEY);
+                   "max_running, no_requeue, after, held, identity and " INHERITED_KEY);
 }
 
 int compose_batch_finish(struct compose_batch *batch, struct arena *arena, struct err *err) {
@@ -188,6 +192,7 @@ void compose_batch_print(struct json_writer *w, const struct compose_batch *batc
     if (batch->name) member_string(w, "name", batch->name);
     if (batch->key) member_string(w, "key", batch->key);
     if (batch->held) member_bool(w, "held", true);
+    if (batch->identity) member_string(w, "identity", job_identity_name(batch->identity));
     if (batch->environment.len) inherited_print(w, batch->environment);
     if (terms->no_requeue) member_bool(w, "no_requeue", true);
     if (terms->has_lines) member_u64(w, "lines", terms->lines);

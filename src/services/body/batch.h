@@ -6,11 +6,13 @@
 
 #include "services/body/compose.h"
 #include "conclave/batches.pb-c.h"
+#include "wire/rights.h"
 
 struct compose_batch {
     Conclave__Batches__Terms terms;
     const char *role, *name, *key; /* NULL: not given */
     bool held;
+    enum job_identity identity;
     ProtobufCBinaryData environment; /* that its tasks inherit (wire/secrets/environment.h); it is not checked here */
 };
 

@@ -7,9 +7,11 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "scheduler/api/batches/identity.h"
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/changes/response_formats.h"
 #include "scheduler/api/handlers.h"
+#include "scheduler/api/job_access.h"
 #include "services/body/batch.h"
 #include "conclave/batch_api.pb-c.h"
 #include "scheduler/api/confinement.h"
@@ -25,20 +27,47 @@ static void put_submit(const struct call *call, Conclave__Log__BatchPut *put) {
                       (struct proposal_options){.raw_draft = {sizeof terms, (uint8_t *)&terms}});
 }
 
-static int rights_check(const struct call *call, const char *role, const Conclave__Services__Spec *spec,
+static int rights_check(const struct caller *user, const char *role, const Conclave__Services__Spec *spec,
                         struct err *err) {
-    return caller_may(call->caller, RIGHT_ADMIN) ? 0 : run_rights_spec(call->caller, role, spec, err);
+    return caller_may(user, RIGHT_ADMIN) ? 0 : run_rights_spec(user, role, spec, err);
+}
+
+struct author {              /* of a request */
+    struct caller user;      /* whose permissions count */
+    const struct batch *job; /* that acts for the user, or NULL */
+    char *task;              /* its attempt, or NULL */
+};
+
+static void author_find(const struct call *call, struct author *ret) {
+    *ret = (struct author){.user = *call->caller};
+    if (!caller_is_job(call->caller)) return;
+    job_submitter_find(call->lead->state, call->caller->job.batch, &ret->user);
+    ret->job = state_batch(call->lead->state, call->caller->job.batch);
+    ret->task = (char *)call->caller->job.task;
 }
 
 /* ---- a new batch ---- */
 
-static int put_check(const struct call *call, const struct compose_batch *b, struct err *err) {
+/* Fills in what follows from the role and from the author. */
+static int put_complete(const struct call *call, const struct author *author, struct compose_batch *b,
+                        struct arena *arena, struct err *err) {
+    if (author->task && !author->job) return err_set(err, ERR_FORBIDDEN, "The submitting job has ended");
+    if (author->job) child_defaults_set(call->lead->state, author->job, b);
+    if (!b->role) b->role = "*";
+    b->identity = identity_choose(call->lead->state, b);
+    return b->identity ? identity_key_add(b, arena, err) : 0;
+}
+
+static int put_check(const struct call *call, const struct author *author, const struct compose_batch *b,
+                     struct err *err) {
     struct policy policy;
-    int rc = confinement_of_spec(call->caller, b->role, NULL, b->terms.spec, err);
-    if (rc == 0) rc = rights_check(call, b->role, b->terms.spec, err);
+    int rc =
+        confinement_of_spec(&author->user, b->role, author->job ? author->job->parsed->spec : NULL, b->terms.spec, err);
+    if (rc == 0) rc = rights_check(&author->user, b->role, b->terms.spec, err);
     if (rc == 0) rc = batch_terms_read(&b->terms, &policy, err);
     if (rc) return rc;
     policy_done(&policy);
+    if (author->job && child_check(call->lead->state, author->job, b, err)) return ERR_FORBIDDEN;
     /* Apply judges these two as well, but an environment is sealed under them before that. */
     if (b->environment.len && (strlen(b->role) > STATE_ID_MAX || (b->key && !batch_text_valid(b->key))))
         return err_set(err, ERR_INVALID, "The batch role or key is too long or contains a control character");
@@ -109,16 +138,19 @@ static void seal_and_propose(const struct call *call, Conclave__Log__BatchPut *p
     free(put->environment.data);
 }
 
-static void put_propose(const struct call *call, struct compose_batch *b, bool may_wait) {
+static void put_propose(const struct call *call, const struct author *author, struct compose_batch *b, bool may_wait) {
     Conclave__Log__BatchPut put = CONCLAVE__LOG__BATCH_PUT__INIT;
     put.terms = &b->terms;
     put.role = (char *)b->role;
     put.name = (char *)b->name;
     put.key = (char *)b->key;
     put.has_held = put.held = b->held;
-    put.has_root_right = put.root_right =
-        b->terms.spec->image && b->terms.spec->user && caller_runs(call->caller, b->role, "root");
-    put.owner = *call->principal ? (char *)call->principal : NULL;
+    bool may_be_root = caller_runs(&author->user, b->role, "root") && (!author->job || author->job->root_right);
+    put.has_root_right = put.root_right = b->terms.spec->image && b->terms.spec->user && may_be_root;
+    const char *owner = author->job ? author->job->owner : call->principal;
+    put.owner = *owner ? (char *)owner : NULL;
+    put.identity = b->identity ? (char *)job_identity_name(b->identity) : NULL;
+    put.by_job = author->task;
     if (b->environment.len)
         seal_and_propose(call, &put, b->environment, may_wait);
     else
@@ -127,16 +159,18 @@ static void put_propose(const struct call *call, struct compose_batch *b, bool m
 
 static void put_serve(const struct call *call, bool may_wait) {
     struct compose_batch b = {0};
+    struct author author;
     struct arena arena;
     struct err err = {0};
     arena_init(&arena, COMPOSE_BODY_ARENA);
     int rc = compose_batch_read(call->request->body, call->request->body_len, &arena, &b, &err);
-    if (!b.role) b.role = "*";
-    if (rc == 0) rc = put_check(call, &b, &err);
+    author_find(call, &author);
+    if (rc == 0) rc = put_complete(call, &author, &b, &arena, &err);
+    if (rc == 0) rc = put_check(call, &author, &b, &err);
     if (rc)
         call_reply_text(call, err_http_status(rc), err.text);
     else
-        put_propose(call, &b, may_wait);
+        put_propose(call, &author, &b, may_wait);
     if (b.environment.len) explicit_bzero(b.environment.data, b.environment.len);
     arena_done(&arena);
 }
@@ -147,14 +181,28 @@ void serve_create_batch(struct call *call) {
 
 /* ---- changes ---- */
 
+/* A job cannot retry its own batch, because its tasks could then keep each other running forever. */
+static int job_change_check(const struct call *call, const struct batch *batch, struct err *err) {
+    uint64_t own = call->caller->job.batch;
+    if (batch->parent == own || (batch->number == own && call->operation->id == API_cancel_batch)) return 0;
+    return err_set(err, ERR_FORBIDDEN,
+                   "A job can only cancel itself and change the batches that it submitted: change batch %" PRIu64
+                   " as a user",
+                   batch->number);
+}
+
 /* Only a caller that could have made the batch, if only confined, may change it. Lines are the caller's own commands,
  * so they need the rights with which the batch runs. Returns NULL if the call is answered. */
 static const void *change_read(const struct call *call, const struct batch *batch) {
     struct err err = {0};
     const char *role = batch_role(call->lead->state, batch);
-    int rc = call->operation->id == API_add_batch_lines
-                 ? rights_check(call, role, batch->parsed->spec, &err)
-                 : run_rights_stored(call->caller, role, batch->parsed->spec, &err);
+    struct author author;
+    author_find(call, &author);
+    int rc = author.task ? job_change_check(call, batch, &err) : 0;
+    if (rc == 0)
+        rc = call->operation->id == API_add_batch_lines
+                 ? rights_check(&author.user, role, batch->parsed->spec, &err)
+                 : run_rights_stored(&author.user, role, batch->parsed->spec, &err);
     const void *body = rc ? NULL : call_body(call, &err);
     if (!body) call_reply_text(call, err_http_status(rc ? rc : err.code), err.text);
     return body;
@@ -209,6 +257,7 @@ void batch_change_serve(const struct call *call, const struct batch *batch, cons
     if (body)
         call_propose(call,
                      COMMAND(batch_change, .batch = batch->number, .what = (char *)what,
+                             .by_job = caller_is_job(call->caller) ? (char *)call->caller->job.task : NULL,
                              .has_if_revision = body->has_if_revision, .if_revision = body->if_revision,
                              .n_indices = body->n_indices, .indices = body->indices),
                      NULL);

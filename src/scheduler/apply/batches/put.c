@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "scheduler/apply/batches/batches.h"
 #include "scheduler/state/batches/environment.h"
+#include "scheduler/state/batches/identity.h"
 #include "scheduler/state/bounds.h"
 #include "scheduler/state/keys/seal_keys.h"
 #include "scheduler/state/quota.h"
@@ -138,6 +139,20 @@ static enum outcome_code environment_check(struct apply *a, const Conclave__Log_
     return input_bounds_check(a, role_nearest(a->state, role), "lines and environments", c->environment.len);
 }
 
+/* The leader has checked the submitting job too, but its attempt may have ended before this command was committed. */
+static enum outcome_code identity_check(struct apply *a, const Conclave__Log__BatchPut *c, const char *role,
+                                        const struct task *submitter) {
+    if (c->identity && (job_identity_parse(c->identity) < JOB_IDENTITY_JOB || !c->has_environment))
+        return apply_refuse(a, "The batch identity must be job or submit, and needs an encrypted key");
+    if (!c->by_job) return OUTCOME_OK;
+    if (job_identity_now(a->state, submitter) != JOB_IDENTITY_SUBMIT)
+        return apply_refuse(a, "Task %.48s can no longer submit batches", c->by_job);
+    const struct batch *parent = batch_of_task(a->state, submitter);
+    if (strcmp(role, batch_role(a->state, parent)) != 0 || strcmp(text_or(c->owner, ""), parent->owner) != 0)
+        return apply_refuse(a, "A job can submit batches only for its own role and owner");
+    return OUTCOME_OK;
+}
+
 /* Returns the inner framework of the role's batches, or 0. Sets the outcome's batch if one of them has the key. */
 static uint32_t siblings_search(const struct apply *a, const char *role, const char *key) {
     uint32_t framework = 0;
@@ -158,11 +173,12 @@ static uint32_t framework_make(struct apply *a, const char *role) {
 
 enum outcome_code apply_batch_put(struct apply *a, const Conclave__Log__BatchPut *c) {
     const char *role = text_or(c->role, "*");
+    const struct task *submitter = c->by_job ? job_attempt_find(a->state, c->by_job) : NULL;
     const struct batch *spare = NULL;
     uint32_t framework = siblings_search(a, role, text_or(c->key, ""));
     if (a->outcome->batch) return OUTCOME_NO_CHANGE;
     if (put_check(a, c, role) != OUTCOME_OK || environment_check(a, c, role) != OUTCOME_OK ||
-        count_check(a, c, &spare) != OUTCOME_OK)
+        identity_check(a, c, role, submitter) != OUTCOME_OK || count_check(a, c, &spare) != OUTCOME_OK)
         return OUTCOME_REFUSED;
     if (!framework) framework = framework_make(a, role);
     if (!framework) return OUTCOME_REFUSED;
@@ -176,6 +192,9 @@ enum outcome_code apply_batch_put(struct apply *a, const Conclave__Log__BatchPut
     bytes_set(&batch->terms, packed, conclave__batches__terms__pack(c->terms, packed));
     if (c->has_environment) bytes_set(&batch->environment, c->environment.data, c->environment.len);
     batch->root_right = c->root_right;
+    batch->identity = job_identity_parse(c->identity);
+    batch->parent = submitter ? batch_number_in(submitter->id) : 0;
+    batch->parent_task = submitter ? submitter->number : 0;
     batch->held = c->held;
     batch->revision = 1;
     batch->since_ms = a->state->cluster_ms;

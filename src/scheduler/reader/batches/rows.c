@@ -11,7 +11,7 @@
 #define RESOURCES_BYTES (64u << 10)
 
 static bool is_in_sight(const struct state *state, const struct caller *caller, const struct batch *batch) {
-    return !batch->removed && caller_sees_framework(caller, state_framework(state, batch->framework));
+    return !batch->removed && caller_sees_batch(caller, state, batch);
 }
 
 const struct batch *batch_in_sight(const struct state *state, const struct caller *caller, uint64_t number) {
@@ -67,6 +67,8 @@ void batch_brief_write(struct json_writer *w, const struct state *state, const s
     if (terms->no_requeue) member_bool(w, "no_requeue", true);
     if (state_config(state)->level >= CPU_BINDING_LEVEL)
         member_bool(w, "cpu_binding", role_binds_cpus(state, batch_role(state, batch)));
+    if (batch->identity) member_string(w, "identity", job_identity_name(batch->identity));
+    if (batch->parent) member_u64(w, "parent", batch->parent);
     member_u64(w, "revision", batch->revision);
     if (batch_phase(batch) == BATCH_RECEIVING) member_u64(w, "received", batch->received);
     if (batch->broken_by) member_u64(w, "broken_by", batch->broken_by);
@@ -109,8 +111,7 @@ static void terms_write(struct json_writer *w, const struct view *view, const st
     if (resources_print_text(&batch->policy.need.amounts, &text)) view_fail(w);
     member_text(w, "resources", &text);
     buf_done(&text);
-    if (!caller_owns_framework(view->caller, state_framework(view->state, batch->framework)))
-        (void)spec_hide_variables(&spec, &app);
+    if (!caller_owns_batch(view->caller, view->state, batch)) (void)spec_hide_variables(&spec, &app);
     member_message(w, "spec", &spec.base);
 }
 

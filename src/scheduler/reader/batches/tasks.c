@@ -30,8 +30,8 @@ static int note_order(const void *left, const void *right) {
 static void places_init(struct places *p, const struct view *view, const struct batch *batch) {
     p->state = view->state;
     p->batch = batch;
-    p->owned = caller_owns_framework(view->caller, state_framework(view->state, batch->framework));
-    p->reads_output = caller_reads_logs(view->caller, state_framework(view->state, batch->framework));
+    p->owned = caller_owns_batch(view->caller, view->state, batch);
+    p->reads_output = p->owned || caller_reads_logs(view->caller, state_framework(view->state, batch->framework));
     p->note_count = 0;
     for (const struct batch_note *n = NULL;
          p->note_count < BATCH_FAILURE_NOTES && (n = batch_note_after(p->state, batch, n));) {

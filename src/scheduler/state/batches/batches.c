@@ -106,6 +106,13 @@ static const struct batch *batch_take(const struct state *state, const struct ta
     return batch && batch->framework == task->framework ? batch : NULL;
 }
 
+uint64_t batch_number_in(const char *task_id) {
+    uint64_t number;
+    if (strncmp(task_id, ID_PREFIX, strlen(ID_PREFIX)) != 0) return 0;
+    task_id += strlen(ID_PREFIX);
+    return number_take(&task_id, '.', UINT64_MAX, &number) ? number : 0;
+}
+
 const struct batch *batch_of_task(const struct state *state, const struct task *task) {
     const char *rest;
     return batch_take(state, task, &rest);

@@ -109,7 +109,10 @@ struct batch_cell {
     X(28, peak_kib_most, U64)                                                                                          \
     X(29, peers, TEXT)         /* of a gang: HOST:PORT of each member of its last attempt, between commas */           \
     X(30, breaking, FLAG)      /* of a gang: a member has not succeeded, so the others are being ended */              \
-    X(31, environment, SEALED) /* as in its BatchPut, until it has succeeded or is removed */
+    X(31, environment, SEALED) /* as in its BatchPut, until it has succeeded or is removed */                          \
+    X(1900, identity, U32)     /* JOB_IDENTITY_JOB, JOB_IDENTITY_SUBMIT or 0 (identity.h) */                           \
+    X(1901, parent, U64)       /* the batch that has submitted it, and that batch's task; 0: a user has */             \
+    X(1902, parent_task, U64)
 
 struct batch {
     BATCH_RECORD(RECORD_FIELD_MEMBER)
@@ -224,6 +227,8 @@ struct batch_attempt {
 struct batch_attempt batch_attempt_of(const struct state *state, const struct task *task); /* also of an ended one */
 const struct batch *batch_of_task(const struct state *state, const struct task *task);     /* only its `batch` */
 void batch_task_id(const struct batch *batch, uint32_t place, uint32_t attempt, char ret[BATCH_ID_BYTES]);
+/* Returns the batch number with which a task ID begins, or 0. */
+uint64_t batch_number_in(const char *task_id);
 /* Returns the newest attempt of a place; NULL if there was none, or the history no longer has it. */
 const struct task *batch_task_at(const struct state *state, const struct batch *batch, uint32_t place);
 

@@ -4,6 +4,7 @@
 
 #include "scheduler/state/batches/change.h"
 #include "scheduler/state/batches/environment.h"
+#include "scheduler/state/batches/identity.h"
 
 /* ---- single records ---- */
 
@@ -15,6 +16,11 @@ static const char *terms_fault(const struct state *state, const struct batch *ba
         strlen(batch->peers) >= BATCH_PEERS_BYTES)
         return "a text of a batch";
     if (batch->environment.len && !batch_environment_fits(batch->environment.len)) return "the environment of a batch";
+    if (batch->identity && batch->identity != JOB_IDENTITY_JOB && batch->identity != JOB_IDENTITY_SUBMIT)
+        return "the identity of a batch";
+    if (batch->parent >= batch->number || !batch->parent != !batch->parent_task) return "the parent of a batch";
+    if ((batch->identity || batch->parent) && state->config.level < JOB_IDENTITY_LEVEL)
+        return "a job identity below its feature level";
     for (size_t i = 0; i < batch->parsed->n_after; i++) {
         const Conclave__Batches__After *after = batch->parsed->after[i];
         const struct batch *earlier = state_batch(state, after->batch);
