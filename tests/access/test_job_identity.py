@@ -5,6 +5,7 @@ import json
 import pathlib
 import shutil
 import stat
+import subprocess
 
 import pytest
 from cluster import BINARY, Endpoint, request
@@ -95,12 +96,12 @@ def test_a_job_has_no_identity_by_default(neighbor):
 def test_a_job_reaches_its_own_members_through_every_master(bed, gang):
     gang.await_status(200)
     member = f"batch-{gang.number}.1.1"
-    until(member, lambda: "RUNNING" in json.dumps(bed.get(f"tasks?task={member}")))
+    assert gang.token != Job(bed, gang.number, 1).token
+    until("its output", lambda: bed.must("task", "logs", member))
     assert gang.shell(f"conclave task exec {member} -- printenv CONCLAVE_RANK") == "1\n"
     for master in bed.endpoints():
         assert gang.shell(f"conclave task logs --master {master} {member}") == "hello\n"
     assert gang.api("GET", "whoami").json() == {"name": "ada", "kind": "job", "rights": "job"}
-    assert gang.token != Job(bed, gang.number, 1).token
 
 
 def test_a_job_sees_no_other_job(gang, neighbor):
@@ -257,36 +258,38 @@ def test_a_role_sets_the_default(bed):
 
 
 def test_only_the_task_can_read_its_token(bed, driver, neighbor):
-    secret = driver.token.split("_")[1].encode()
+    secret = driver.token.split("_")[1]
     path = pathlib.Path(driver.shell("echo $CONCLAVE_JOB_TOKEN_FILE").strip())
     assert (path.owner(), stat.S_IMODE(path.stat().st_mode)) == ("nobody", 0o400)
     assert "No such file" in neighbor.shell(f"cat {path}", status=1)
-    assert secret.decode() not in driver.shell("ln -s $CONCLAVE_JOB_TOKEN_FILE link; env")
+    assert secret not in driver.shell("ln -s $CONCLAVE_JOB_TOKEN_FILE link; env")
     for name in "link", "../identity/token":
         assert bed.api("GET", f"files/download?task={driver.task}&path={name}").status in (400, 403, 404)
     agent = Endpoint(f"{bed.agents[0].host}:5051", bed.leader().context, f"Bearer {driver.token}")
     assert request(agent, "GET", "/state")[0] == 401
     bed.cli("snapshot", "save", bed.where / "snapshot")
-    files = [one for one in bed.where.rglob("*") if one.is_file() and not one.is_symlink()]
-    found = [one for one in files if secret in (content := one.read_bytes()) or b"CONCLAVE_JOB_KEY" in content]
-    assert [one.resolve() for one in found] == [path.resolve()]
+    # grep skips the files that the cluster deletes meanwhile.
+    words = "grep", "-rlsF", "-D", "skip", "-e", secret, "-e", "CONCLAVE_JOB_KEY", bed.where
+    assert subprocess.run(words, capture_output=True, text=True, check=False).stdout.split() == [str(path)]
 
 
 def test_a_credential_survives_changes_of_the_cluster(bed, driver):
     bed.cli("key", "rotate")
     masters = pathlib.Path(driver.shell("echo $CONCLAVE_JOB_MASTERS_FILE").strip())
-    current = masters.read_text()
+    current = set(masters.read_text().strip().split(","))
     for node in bed.leading(), bed.agents[0]:
         node.kill()
         node.reap()
     masters.write_text("127.0.0.1:1\n")
     bed.agents[0].start()
-    until("the agent updates the addresses", lambda: sorted(masters.read_text()) == sorted(current))
+    until("the agent updates the addresses", lambda: set(masters.read_text().strip().split(",")) == current)
     driver.shell(f"conclave batch run {' '.join(SMALL)} true")
 
 
 def test_a_cluster_without_tls_needs_no_token(where):
     with Testbed(where / "plain") as plain:
-        line = f"! printenv CONCLAVE_JOB_TOKEN_FILE && {where}/bin/conclave batch run --name inner true"
+        plain.where.chmod(0o700)  # The shim must then open a path to the files for the task's user.
+        line = "test -s $CONCLAVE_JOB_MASTERS_FILE && ! printenv CONCLAVE_JOB_TOKEN_FILE"
+        line += f" && {where}/bin/conclave batch run --name inner true"
         plain.cli("batch", "run", "--identity", "submit", "--user", "nobody", line, timeout=PATIENCE)
         assert plain.json("batch", "show", "inner")["state"] == "succeeded"

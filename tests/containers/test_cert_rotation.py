@@ -198,6 +198,21 @@ def test_an_agent_that_is_off_is_named_before_it_is_locked_out(site):
     assert "may have to join again: agent a2" in site.text("cert", "rotate", "--no-other-clients", "--yes")
 
 
+def test_a_running_job_keeps_its_identity(site):
+    old = site.where / "inherited.pem"
+    old.write_text(site.bundle(site.masters[0]))
+    task = f"batch-{site.must('batch', 'run', '-d', '--identity', 'job', 'exec sleep 900').strip()}.1.1"
+    inherited = f"CONCLAVE_CA={old}", f"CONCLAVE_MASTERS={site.cluster.http}"
+
+    def is_accepted() -> bool:
+        words = "env", *inherited, site.program, "batch", "ls"
+        return site.cli("task", "exec", task, *words, status=None).returncode == 0
+
+    until("the job uses its credential", is_accepted)
+    site.cli("cert", "rotate", "--no-other-clients")
+    until("the job trusts the new CA", is_accepted)
+
+
 def test_a_cluster_with_its_own_ca_is_refused(where):
     with Testbed(where / "own", agents=0, tls=True) as site:
         assert "do not have the CA key" in site.text("cert", "rotate", status=1)

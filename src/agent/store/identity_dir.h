@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The directory in which a task finds its identity (wire/secrets/job_identity.h): the masters' addresses and, with TLS, the CA
- * and its token.
+ * The directory in which a task finds its identity (wire/secrets/job_identity.h): the masters' addresses and, with
+ * TLS, the CA and its token.
  *
  * It is next to the sandbox, so no download includes it. The agent owns it, and replaces the addresses and the CA while
  * the task runs. Only the task's user can read the token, which is useless once the task has ended. */

@@ -129,7 +129,9 @@ int user_add_main(int argc, char **argv) {
     return 0;
 }
 
-CLI_COMMAND("user", "token", user_token_main, "NAME", .help = "rotate a user's API token and print the new token");
+CLI_COMMAND(
+    "user", "token", user_token_main, "NAME", .help = "rotate a user's API token and print the new token",
+    .about = "Without --keep-old, this also revokes the credentials of the batches that the user has submitted.");
 int user_token_main(int argc, char **argv) {
     struct options o = {0};
     uint64_t lifetime_ms = 0, keep_ms = 0;

@@ -212,19 +212,25 @@ bool options_use_job(struct options *o) {
     return true;
 }
 
-/* The job's identity is the fallback for a command without a credential of its own. A job inherits CONCLAVE_MASTERS and
- * CONCLAVE_CA from its submitter, so they may name the job's cluster by other addresses, or by a file that this host
- * lacks. The token is sent only to masters of the job's CA, whichever addresses are used. */
+/* A job inherits CONCLAVE_MASTERS and CONCLAVE_CA from its submitter. So they may name the job's cluster by other
+ * addresses, and by a file that this host lacks. */
+static bool may_name_job_cluster(const struct options *o, const struct known *k, const struct job_context *job) {
+    const char *ca = setting_get(k, o->ca, "CONCLAVE_CA");
+    if (o->masters_by != MASTERS_BY_ENVIRONMENT || !job->ca) return false;
+    return !ca || access(ca, R_OK) != 0 || ca_files_overlap(job->ca, ca);
+}
+
+/* The job's identity is the fallback for a command without a credential of its own. Its token is sent only to masters
+ * of the job's CA, whichever addresses are used. */
 static bool job_fall_back(struct options *o, const struct known *k) {
     struct job_context job;
     if (k->context || setting_get(k, NULL, "CONCLAVE_TOKEN") || setting_get(k, NULL, "CONCLAVE_SOCKET")) return false;
     if (o->manages_contexts || !job_context_read(&job)) return false;
-    const char *ca = setting_get(k, o->ca, "CONCLAVE_CA");
-    if (ca && access(ca, R_OK) == 0 && !(job.ca && ca_files_overlap(job.ca, ca))) return false;
+    bool names_masters = o->masters_by == MASTERS_BY_FLAG || o->masters_by == MASTERS_BY_ENVIRONMENT;
     bool is_job_cluster = masters_overlap(o, job.masters, job.master_count);
-    if (o->masters_by > MASTERS_BY_ENVIRONMENT || (o->masters_by == MASTERS_BY_ENVIRONMENT && is_job_cluster))
+    if (!names_masters || (is_job_cluster && o->masters_by == MASTERS_BY_ENVIRONMENT))
         job_use(o, &job);
-    else if (is_job_cluster || (o->masters_by == MASTERS_BY_ENVIRONMENT && *job.token))
+    else if (is_job_cluster || may_name_job_cluster(o, k, &job))
         job_connect(&job);
     else
         return false;
