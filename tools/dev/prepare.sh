@@ -43,6 +43,7 @@ shop-images) [ "$(id -u)" != 0 ] || bash tools/dev/shop.sh --images >/dev/null ;
 traefik) # Without micromamba only the tests with Traefik fail, and they say what to install.
     ! command -v micromamba >/dev/null || of_containers 'import traefik_program as t; t.program()' ;;
 current-restic) ! command -v micromamba >/dev/null || of_containers 'import backup_targets as b; b.current_restic()' ;;
+current-runtimes) ! command -v micromamba >/dev/null || of_containers 'import current_runtimes as r; r.runtimes()' ;;
 seaweedfs) ! command -v micromamba >/dev/null || of_containers 'import backup_targets as b; b.seaweedfs()' ;;
 docker) [ "$(id -u)" != 0 ] || bash tools/dev/docker.sh >/dev/null ;;
 client-root) [ "$(id -u)" != 0 ] || bash tools/dev/client_root.sh >/dev/null ;;

@@ -33,6 +33,7 @@ LARGE = {
     "current-restic": re.compile(r"(?<!def )\bcurrent_restic\("),
     "seaweedfs": re.compile(r"^from backup_targets import .*\bS3\b", re.M),
     "traefik": re.compile(r"^from traefik_program import", re.M),
+    "current-runtimes": re.compile(r"^from current_runtimes import", re.M),
 }
 AREAS_WITH_DOWNLOADS = {"lint", "integration", "asan-clusters", "hosts"}
 # A script that sets CONCLAVE_BIN to a release does so to generate its expected data, which no test run does.

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/common/spec.h"
 #include "agent/prepare/apparmor.h"
 #include "agent/prepare/gpu_files.h"
 #include "agent/prepare/image_defaults.h"
@@ -20,6 +21,7 @@
 #include "agent/common/cgroup.h"
 #include "agent/common/freezer.h"
 #include "agent/common/preparer.h"
+#include "agent/common/affinity.h"
 #include "base/text_file.h"
 
 #define SHM_BYTES (64u << 20)
@@ -215,11 +217,25 @@ static int sandbox_close(const char *sandbox, struct err *err) {
     return err_sys(err, errno, "restricting host users' access to the sandbox");
 }
 
+/* A runtime resets the affinity of each process that it starts. The hook binds the task's command, and the member of
+ * the process binds the commands of exec and of health checks. Returns the hooks, or NULL for an unbound task. */
+static json_t *cpus_bind(const struct job *job, json_t *process) {
+    const struct cpu_mask mask = affinity_load(job->dir_fd, SPEC_CPU_MASK);
+    const char *list = NULL;
+    for (unsigned cpu = 0; cpu < CPU_MASK_BITS; cpu++)
+        if (cpu_mask_has(&mask, cpu)) list = list ? text_of("%s,%u", list, cpu) : text_of("%u", cpu);
+    if (!list) return NULL;
+    (void)json_object_set_new(process, "execCPUAffinity", json_pack("{ss ss}", "initial", list, "final", list));
+    return json_pack("{s[{ss s[sss]}]}", "createRuntime", "path", AFFINITY_HOOK_PROGRAM, "args", "conclave", "shim",
+                     AFFINITY_HOOK_FLAG);
+}
+
 int bundle_make(const struct job *job, json_t *process, const json_t *writable, const struct mounts *mounts,
                 struct err *err) {
     json_t *list = system_mounts(job);
     const char *profile = apparmor_profile_for(&job->request);
     if (profile) (void)json_object_set_new(process, "apparmorProfile", json_string(profile));
+    json_t *hooks = cpus_bind(job, process);
     if (chdir(bundle_path(job)) != 0) return err_sys(err, errno, "entering the bundle");
     if (job->order->docker_process) docker_files_add();
     groups_add(job, list);
@@ -236,7 +252,8 @@ int bundle_make(const struct job *job, json_t *process, const json_t *writable, 
     if (rc) return rc;
     oci_process_terminal(process, job->order->container->tty_info);
     (void)umount2(GROUPS "/unified", MNT_DETACH); /* crun refuses to run beside a hybrid hierarchy */
-    return json_save(json_pack("{ss so s{ss sb} so so}", "ociVersion", "1.0.2", "process", process, "root", "path",
-                               "rootfs", "readonly", job->request.read_only, "mounts", list, "linux", linux_make(job)),
+    return json_save(json_pack("{ss so s{ss sb} so so so*}", "ociVersion", "1.0.2", "process", process, "root", "path",
+                               "rootfs", "readonly", job->request.read_only, "mounts", list, "linux", linux_make(job),
+                               "hooks", hooks),
                      "config.json", err);
 }

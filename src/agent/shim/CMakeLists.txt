@@ -5,7 +5,7 @@ set_source_files_properties(time_slice.c PROPERTIES SKIP_PRECOMPILE_HEADERS ON)
 # The shim: a small static program on musl, carried inside the binary. Sanitizers and coverage cannot be static, so
 # it takes none of the project's flags but its warnings.
 get_target_property(sources conclave_agent_shim SOURCES)
-set(common cgroup.c cgroup_base.c cgroup_spares.c crash_point.c descendants.c freezer.c image_user.c last_line.c lease_file.c sealed.c socket_mark.c spec.c)
+set(common affinity.c cgroup.c cgroup_base.c cgroup_spares.c crash_point.c descendants.c freezer.c image_user.c last_line.c lease_file.c sealed.c socket_mark.c spec.c)
 set(base buf.c check.c clock.c crc32c.c err.c number.c oom_score.c text_file.c)
 list(TRANSFORM common PREPEND ../common/)
 list(TRANSFORM base PREPEND ../../base/)

@@ -22,6 +22,7 @@
 
 #include "agent/common/crash_point.h"
 #include "agent/common/mount_calls.h"
+#include "agent/common/affinity.h"
 #include "agent/shim/output_pipes.h"
 #include "agent/shim/sandbox_path.h"
 #include "agent/shim/path_exec.h"
@@ -156,17 +157,11 @@ static void working_dir_enter(const struct spec *spec, int status_fd) {
         fail(status_fd, "cannot enter the working directory", spec->working_dir, errno);
 }
 
-/* A container inherits the affinity through its runtime. */
-static void cpus_bind(const struct cpu_mask *mask, int status_fd) {
-    if (cpu_mask_count(mask) > 0 && syscall(SYS_sched_setaffinity, 0, sizeof *mask, mask) != 0)
-        fail(status_fd, "cannot set", "the CPU affinity", errno);
-}
-
 static void confine(const struct spec *spec, int status_fd) {
     oom_score_raise(spec->oom_adjustment);
     rlimits_set(spec, status_fd);
     time_slice_set(spec->cpu_shares);
-    cpus_bind(&spec->cpu_mask, status_fd);
+    if (affinity_set(0, &spec->cpu_mask) != 0) fail(status_fd, "cannot set", "the CPU affinity", errno);
     if (spec->runtime) {
         runtime_surround(spec, status_fd);
         return;

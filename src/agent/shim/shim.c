@@ -25,6 +25,7 @@
 #include "agent/common/crash_point.h"
 #include "agent/common/descendants.h"
 #include "agent/common/freezer.h"
+#include "agent/common/affinity.h"
 #include "agent/shim/output_trim.h"
 #include "agent/common/preparer.h"
 #include "agent/shim/check.h"
@@ -103,11 +104,6 @@ static int record_write(struct shim *s) {
     return ok && CRASH_POINT("exit", rename("exit.tmp", "exit")) == 0 ? SHIM_DONE : SHIM_FAILED;
 }
 
-static void cpu_mask_read(struct cpu_mask *ret) {
-    char bytes[sizeof *ret + 1];
-    if (text_file_read(AT_FDCWD, SPEC_CPU_MASK, bytes, sizeof bytes) == sizeof *ret) memcpy(ret, bytes, sizeof *ret);
-}
-
 /* Takes the lock and reads the spec. */
 static int directory_take(struct shim *s) {
     s->lock_fd = open("lock", O_RDWR | O_CLOEXEC);
@@ -129,7 +125,7 @@ static int directory_take(struct shim *s) {
     spec.reserved_mb = shim_number_read(SPEC_RESERVED);
     spec.stop_scope_turned = shim_number_read(SPEC_STOP_SCOPE) != 0;
     if (spec.runtime) spec.syscall_limits = shim_number_read(SPEC_SYSCALLS);
-    cpu_mask_read(&spec.cpu_mask);
+    spec.cpu_mask = affinity_load(AT_FDCWD, SPEC_CPU_MASK);
     return -1; /* go on */
 }
 
@@ -654,6 +650,7 @@ static void end_note(struct shim *s) {
 }
 
 int shim_main(int argc, char **argv) {
+    if (argc == 2 && !strcmp(argv[1], AFFINITY_HOOK_FLAG)) return affinity_hook_run();
     if (argc != 3 || strcmp(argv[1], "--dir") != 0) {
         static const char usage[] = "usage: conclave shim --dir DIR (started by the agent for each task)\n";
         ssize_t n = write(STDERR_FILENO, usage, sizeof usage - 1);
