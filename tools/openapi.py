@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """openapi.py write|check: generates the API reference files, or checks that they are up to date.
 
-Operations come from src/net/api/operations.def, schemas from proto/ and tools/reference/openapi.proto, and the general
-descriptions from tools/reference/openapi.toml."""
+Operations come from src/net/api/operations.def, schemas from proto/, the key tables in src/services/body and
+tools/reference/openapi.proto, and the general descriptions from tools/reference/openapi.toml."""
 import itertools
 import json
 import re
@@ -12,6 +12,7 @@ import textwrap
 import tomllib
 
 from api_operations import Operation, Parameter, Table, camel_case
+from body_schemas import BodySchemas
 from proto_schemas import Json, Schemas
 from source_rules import TOP
 
@@ -31,6 +32,7 @@ class Generator:
         self.descriptions = descriptions
         sources = [*sorted((TOP / "proto").rglob("*.proto")), TOP / "tools/reference/openapi.proto"]
         self.schemas = Schemas(path.read_text() for path in sources)
+        BodySchemas(self.schemas).define()
 
     def content(self, bodies: str) -> Json:
         content: Json = {}

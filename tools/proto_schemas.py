@@ -12,7 +12,7 @@ Json = dict[str, Any]
 
 COMMENT = re.compile(r"//[^\n]*|/\*.*?\*/", re.S)
 STATEMENT = re.compile(r'\s*((?:"[^"]*"|[^;{}"])*?)\s*([;{}])')
-DOCUMENT = '[default = "{}"]'  # A string field with this default also accepts an object.
+DOCUMENT = '[default = "{}"]'  # A string field with this default also accepts a service definition.
 FIELD = re.compile(r"(?:(required|optional|repeated) +)?(?:map<\w+, *([\w.]+)>|([\w.]+)) +(\w+) *= *\d+(?:\s*\[.*\])?")
 UINT32: Json = {"type": "integer", "format": "int64", "minimum": 0, "maximum": 2**32 - 1}
 UINT64: Json = {"type": "integer", "format": "uint64", "minimum": 0}
@@ -30,7 +30,7 @@ SCALARS: dict[str, Json] = {
     "fixed32": UINT32,
     "uint64": UINT64,
     "fixed64": UINT64,
-    DOCUMENT: {"oneOf": [{"type": "object", "additionalProperties": True}, {"type": "string"}]},
+    DOCUMENT: {"oneOf": [{"$ref": "#/components/schemas/http.ServiceDefinition"}, {"type": "string"}]},
     "google.protobuf.Struct": {"type": "object", "additionalProperties": True},
     "google.protobuf.Value": {},
 }
@@ -95,12 +95,18 @@ class Schemas:
     def reference(self, name: str, scope: str = "conclave") -> Json:
         if name in SCALARS:
             return SCALARS[name]
+        if name.startswith("http.") and name in self.components:  # body_schemas.py defines some without a message.
+            return {"$ref": f"#/components/schemas/{name}"}
         name = self._resolve(name, scope)
         component = name.removeprefix("conclave.")
         if component not in self.components:
             self.components[component] = {}  # Reserve the name first, because messages can be recursive.
             self.components[component] = self._definition(name)
         return {"$ref": f"#/components/schemas/{component}"}
+
+    def field(self, message: str, name: str) -> Json:
+        [found] = [field for field in self._messages[message] if field.name == name]
+        return self._property(found, message)
 
     def _definition(self, name: str) -> Json:
         if name in self._enums:

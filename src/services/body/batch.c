@@ -2,9 +2,11 @@
 #include "services/body/batch.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/number.h"
 #include "services/body/batch_array.h"
+#include "services/body/keys.h"
 #include "services/body/tree.h"
 #include "wire/json_lex.h"
 #include "wire/secrets/environment.h"
@@ -20,6 +22,32 @@ static const char *const conditions[] = {[CONCLAVE__BATCHES__AFTER__CONDITION__S
                                          [CONCLAVE__BATCHES__AFTER__CONDITION__ENDED] = "ended",
                                          [CONCLAVE__BATCHES__AFTER__CONDITION__SAME_INDEX] = "same-index"};
 
+/* tools/body_schemas.py generates the OpenAPI schemas from these tables. A `field` is one of the terms. */
+static const struct compose_key after_keys[] = {
+    {"batch", KEY_NUMBER, .field = NULL},
+    {"condition", KEY_TEXT, .field = NULL},
+    {0},
+};
+
+static const struct compose_key batch_keys[] = {
+    {"task", KEY_MESSAGE, .keys = compose_keys},
+    {"name", KEY_TEXT, .field = NULL},
+    {"key", KEY_TEXT, .field = NULL},
+    {"array", KEY_TEXT, .field = NULL},
+    {"lines", KEY_NUMBER, .field = "lines"},
+    {"gang", KEY_NUMBER, .field = "gang"},
+    {"time_limit_ms", KEY_NUMBER, .field = "time_limit_ms"},
+    {"retries", KEY_NUMBER, .field = "retries"},
+    {"priority", KEY_NUMBER, .field = "priority"},
+    {"max_running", KEY_NUMBER, .field = "max_running"},
+    {"no_requeue", KEY_SWITCH, .field = "no_requeue"},
+    {"after", KEY_RECORDS, .keys = after_keys},
+    {"held", KEY_SWITCH, .field = NULL},
+    {"identity", KEY_TEXT, .field = NULL},
+    {INHERITED_KEY, KEY_TEXT, .field = NULL},
+    {0},
+};
+
 /* ---- reading ---- */
 
 static int whole_read(const char *text, uint64_t max, uint64_t *ret, struct err *err) {
@@ -27,21 +55,33 @@ static int whole_read(const char *text, uint64_t max, uint64_t *ret, struct err 
     return err_set(err, ERR_PARSE, "invalid value '%.40s'; must be an integer from 0 to %" PRIu64, text, max);
 }
 
-static int count_read(const char *text, protobuf_c_boolean *ret_has, uint32_t *ret, struct err *err) {
-    uint64_t number = 0;
-    int rc = whole_read(text, UINT32_MAX, &number, err);
-    *ret_has = true;
-    *ret = (uint32_t)number;
-    return rc;
+static int switch_read(const char *text, bool *ret, struct err *err) {
+    *ret = !strcmp(text, "true");
+    return *ret || !strcmp(text, "false") ? 0 : err_set(err, ERR_PARSE, "must be true or false");
 }
 
-static int priority_read(const char *text, Conclave__Batches__Terms *terms, struct err *err) {
+static int signed_read(const char *text, int32_t *ret, struct err *err) {
     uint64_t size;
     if (whole_read(text + (*text == '-'), INT32_MAX, &size, NULL))
         return err_set(err, ERR_PARSE, "invalid value '%.40s'; must be an integer", text);
-    terms->has_priority = true;
-    terms->priority = *text == '-' ? -(int32_t)size : (int32_t)size;
+    *ret = *text == '-' ? -(int32_t)size : (int32_t)size;
     return 0;
+}
+
+static int term_read(const char *text, struct key_place place, struct err *err) {
+    uint64_t number = 0;
+    bool is_on = false;
+    *(protobuf_c_boolean *)place.quantifier = true;
+    if (place.field->type == PROTOBUF_C_TYPE_UINT64) return whole_read(text, UINT64_MAX, place.value, err);
+    if (place.field->type == PROTOBUF_C_TYPE_BOOL) {
+        int rc = switch_read(text, &is_on, err);
+        *(protobuf_c_boolean *)place.value = is_on;
+        return rc;
+    }
+    if (place.field->type != PROTOBUF_C_TYPE_UINT32) return signed_read(text, place.value, err);
+    int rc = whole_read(text, UINT32_MAX, &number, err);
+    *(uint32_t *)place.value = (uint32_t)number;
+    return rc;
 }
 
 static const char *text_below(const struct tree *map, const char *key) {
@@ -83,42 +123,33 @@ static int inherited_read(const char *text, struct arena *arena, ProtobufCBinary
                : 0;
 }
 
+static int unknown_key(struct err *err) {
+    char names[256] = "";
+    for (const struct compose_key *key = batch_keys; key->name; key++) {
+        size_t len = strlen(names);
+        (void)snprintf(names + len, sizeof names - len, "%s%s", len ? ", " : "", key->name);
+    }
+    return err_set(err, ERR_PARSE, "unknown key; valid keys are %s", names);
+}
+
 static int key_read(const struct tree_item *item, struct arena *arena, struct compose_batch *b, struct err *err) {
-    Conclave__Batches__Terms *t = &b->terms;
-    const char *key = item->key, *text = item->value->text;
-    if (!strcmp(key, "after")) return after_read(item->value, arena, t, err);
+    const struct compose_key *key = compose_key_find(batch_keys, item->key);
+    const char *text = item->value->text;
+    if (!key) return unknown_key(err);
+    if (key->keys == after_keys) return after_read(item->value, arena, &b->terms, err);
     if (item->value->kind != TREE_TEXT)
         return err_set(err, ERR_PARSE, "expected a single value; only 'task' and 'after' accept a list or mapping");
     if (!utf8_text_valid((const uint8_t *)text, strlen(text)))
         return err_set(err, ERR_PARSE, "the value is not valid UTF-8");
-    if (!strcmp(key, "name")) return b->name = text, 0;
-    if (!strcmp(key, "key")) return b->key = text, 0;
-    if (!strcmp(key, INHERITED_KEY)) return inherited_read(text, arena, &b->environment, err);
-    if (!strcmp(key, "array")) return batch_array_read(text, arena, t, err);
-    if (!strcmp(key, "lines")) return count_read(text, &t->has_lines, &t->lines, err);
-    if (!strcmp(key, "gang")) return count_read(text, &t->has_gang, &t->gang, err);
-    if (!strcmp(key, "retries")) return count_read(text, &t->has_retries, &t->retries, err);
-    if (!strcmp(key, "max_running")) return count_read(text, &t->has_max_running, &t->max_running, err);
-    if (!strcmp(key, "priority")) return priority_read(text, t, err);
-    if (!strcmp(key, "time_limit_ms")) {
-        t->has_time_limit_ms = true;
-        return whole_read(text, UINT64_MAX, &t->time_limit_ms, err);
-    }
-    if (!strcmp(key, "no_requeue")) {
-        t->has_no_requeue = t->no_requeue = !strcmp(text, "true");
-        return t->no_requeue || !strcmp(text, "false") ? 0 : err_set(err, ERR_PARSE, "must be true or false");
-    }
-    if (!strcmp(key, "identity")) {
-        b->identity = job_identity_parse(text);
-        return b->identity ? 0 : err_set(err, ERR_PARSE, "must be " JOB_IDENTITY_CHOICES);
-    }
-    if (!strcmp(key, "held")) {
-        b->held = !strcmp(text, "true");
-        return b->held || !strcmp(text, "false") ? 0 : err_set(err, ERR_PARSE, "must be true or false");
-    }
-    return err_set(err, ERR_PARSE,
-                   "unknown key; valid keys are task, name, key, array, lines, gang, time_limit_ms, retries, priority, "
-                   "max_running, no_requeue, after, held, identity and " INHERITED_KEY);
+    if (key->field) return term_read(text, key_place(&b->terms.base, key->field), err);
+    if (!strcmp(key->name, "name")) return b->name = text, 0;
+    if (!strcmp(key->name, "key")) return b->key = text, 0;
+    if (!strcmp(key->name, INHERITED_KEY)) return inherited_read(text, arena, &b->environment, err);
+    if (!strcmp(key->name, "array")) return batch_array_read(text, arena, &b->terms, err);
+    if (!strcmp(key->name, "held")) return switch_read(text, &b->held, err);
+    if (strcmp(key->name, "identity") != 0) return unknown_key(err);
+    b->identity = job_identity_parse(text);
+    return b->identity ? 0 : err_set(err, ERR_PARSE, "must be " JOB_IDENTITY_CHOICES);
 }
 
 int compose_batch_finish(struct compose_batch *batch, struct arena *arena, struct err *err) {
@@ -149,6 +180,7 @@ int compose_batch_read(const void *text, size_t len, struct arena *arena, struct
     for (const struct tree_item *item = top->first; item; item = item->next)
         if (item != task && item->value->kind != TREE_NULL && key_read(item, arena, ret, err))
             return err_wrap(err, "%.60s", item->key);
+    ret->terms.has_no_requeue = ret->terms.no_requeue; /* Clusters below feature level 5 reject the field. */
     return compose_batch_finish(ret, arena, err);
 }
 

@@ -569,10 +569,19 @@ int compose_service_read(const struct tree_item *item, const struct compose_cont
     return locate(&r, pass_over(&r, service_read(&r, item)));
 }
 
+/* The keys of a body with several services. Each is a mapping from the name of a service to such a value. */
+static const struct compose_key file_keys[] = {
+    {"services", KEY_MESSAGE, .keys = compose_keys},
+    {"if_revision", KEY_NUMBER, .field = NULL},
+    {"pull", KEY_NUMBER, .field = NULL},
+    {"digest", KEY_TEXT, .field = NULL},
+    {0},
+};
+
 /* Reads a key beside `services`, which has a value for some of them. */
 static int put_options_read(const struct tree_item *key, struct compose_file *file, struct err *err) {
     bool pull = !strcmp(key->key, "pull"), digest = !strcmp(key->key, "digest");
-    if ((!pull && !digest && strcmp(key->key, "if_revision") != 0) || key->value->kind != TREE_MAP)
+    if (!compose_key_find(file_keys, key->key) || key->value->kind != TREE_MAP)
         return err_set(err, ERR_PARSE,
                        "%.60s: only the services, if_revision, pull and digest mappings are allowed at the top level",
                        key->key);

@@ -271,6 +271,12 @@ const struct compose_key compose_keys[] = {
     {0},
 };
 
+const struct compose_key *compose_key_find(const struct compose_key *table, const char *name) {
+    for (const struct compose_key *key = table; key->name; key++)
+        if (!strcmp(key->name, name)) return key;
+    return NULL;
+}
+
 const struct compose_key *compose_keys_below(const char *path) {
     const struct compose_key *key = compose_keys;
     while (key && *path) {

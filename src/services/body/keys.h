@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The keys of a service, and the fields of services.proto that they stand for. Reading, printing and comparing follow
- * from this table, so they need only one row for a new key. docs/internals/RECIPES.md lists the other steps. */
+ * The keys of a service, and the fields of services.proto that they stand for. Reading, printing, comparing and the
+ * OpenAPI schema follow from this table, so they need only one row for a new key. docs/internals/RECIPES.md lists the
+ * other steps. */
 #ifndef CONCLAVE_SERVICES_BODY_KEYS_H
 #define CONCLAVE_SERVICES_BODY_KEYS_H
 
@@ -49,6 +50,8 @@ struct compose_key {
 
 /* The keys are read in this order, whatever their order in the document is. */
 extern const struct compose_key compose_keys[];
+/* Returns the row of a table with this name, or NULL. */
+const struct compose_key *compose_key_find(const struct compose_key *table, const char *name);
 /* Returns the keys inside a mapping such as "deploy.placement", or NULL. The path "" is the service itself. */
 const struct compose_key *compose_keys_below(const char *path);
 
