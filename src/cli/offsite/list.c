@@ -65,7 +65,8 @@ static int target_list(struct service_client *c, const char *url, const struct t
 
 static void earlier_print(struct service_client *c, const Conclave__BackupApi__EarlierBackups *earlier) {
     char time[32];
-    service_say(c, "\nBackups from before the key rotation of %.19sZ:", wall_text(earlier->replaced_wall_ms, time));
+    service_say(c, "%s", "");
+    service_say(c, "Backups from before the key rotation of %.19sZ:", wall_text(earlier->replaced_wall_ms, time));
     list_print(c->o.output, backup_columns, earlier->backups, earlier->n_backups, NULL);
     service_say(c, "They need the recovery key that %s%s: conclave init --restore %s --key-file FILE",
                 *earlier->generation ? "ends with " : "has eight groups", earlier->generation, earlier->url);

@@ -108,6 +108,11 @@ void key_rotation_plan(const struct master_parts *parts, struct arena *arena, Ro
                  (char *)"all data is uploaded again, into new repositories at the same target. The existing backups "
                          "stay there until their retention ends, and only the old recovery key opens them: "
                          "make sure that you have it (conclave backup key)");
+    FIELD_APPEND(arena, ret, notes,
+                 builder_text(arena,
+                              "volume history and volume restore no longer offer the existing backups, including those "
+                              "of removed volumes%s; conclave backup ls shows how to open them",
+                              kept ? builder_text(arena, " and %zu that are pinned or held", kept) : ""));
     const struct backup_gaps gaps = backup_gaps_find(parts, arena);
     if (gaps.text) FIELD_APPEND(arena, ret, notes, builder_text(arena, "it halts before the switch if %s", gaps.text));
     if (kept)

@@ -31,7 +31,7 @@ bool earlier_backups_are_kept(const struct state *state, const struct earlier_ba
 const char *earlier_backups_obstacle(const struct state *state, const struct earlier_backups *earlier,
                                      uint64_t cluster_ms) {
     const struct backup_target *target = state_backup_target(state);
-    if (earlier->pinned) return "they include a pinned backup, so delete them at the target yourself";
+    if (earlier->pinned) return "they include a pinned backup, so the cluster never deletes them";
     if (earlier_backups_are_kept(state, earlier)) return "the target is append-only, so delete them there yourself";
     if (backups_suspension(state)) return backups_suspension(state);
     if (!target->finished_run || *target->run_error)
