@@ -8,7 +8,7 @@
  - a name_like_this that no source has; a member ("struct peers_config: on_hello, log_end") that the struct does not have
  - a `conclave` command or flag that the program lacks
  - a term of docs/internals/GLOSSARY.md that its file does not mention
- - an alarm that docs/ALARMS.md does not explain, a key of the configuration that docs/reference/SETTINGS.md does not, and "words"
+ - a key of the configuration that docs/reference/SETTINGS.md does not explain, and "words"
    of the program in docs/reference/DIAGNOSTICS.md that it never says
  - a page, or a heading of one, that is not there although a message, a man page, an alert or a unit file points to it
  - numbers of papers outside the project, like I-07"""
@@ -29,7 +29,6 @@ DEFINITION = re.compile(r"^(?:func (?:\([^)]*\) )?(\w+)\(|\s*def (\w+)\(|(?!#|ty
 FILE = re.compile(r"(?<![\w.\-/*$}>])((?:[\w\-]+/)*[\w\-]+\.(?:c|h|py|proto|md|go|cmake|txt))\b(?![\w(*]|\.\w)")
 LINK = re.compile(r"\]\(([\w./-]*)#([\w-]+)\)")
 IDENTIFIER = re.compile(r"`([a-z]+(?:_[a-z0-9]+)+)(?:\(\))?`")
-ALARMS = "docs/ALARMS.md"
 SETTINGS = "docs/reference/SETTINGS.md"
 MESSAGES = "docs/reference/DIAGNOSTICS.md"
 PAGE = r"(?P<page>(?:reference/|internals/)?[A-Z][A-Z-]+\.md)"
@@ -38,7 +37,6 @@ POINTERS = [re.compile(rf"(?<![\w-]){PAGE}"), re.compile(rf"\b[Ss]ee +(?P<headin
             re.compile(rf"""{PAGE}, +\\?["'](?P<heading>[A-Z][^"'\\]*)""")]
 POINTING = ("src/", "web/", "packaging/", "proto/", "java/", "docs/alerts.yml", "docs/dashboard.json")
 GLOSSARY = "docs/internals/GLOSSARY.md"
-ALARM = re.compile(r'\balarms?_add\([^"();]*"([A-Z_]+)"|\{"(AGENT_[A-Z_]+)",|\.code = "([A-Z_]+)"')
 KEYS = re.compile(r"#define CONFIG_(?:KEYS|TEXTS)\(X\)((?:.*\\\n)*.*)")
 VERB = re.compile(r'CLI_COMMAND\(\s*"([a-z]+)", (?:"([a-z-]+)"|NULL), \w+_main,')
 OPERATOR = re.compile(r'X\(\w+, ([a-z]+), ([a-z]+), "')
@@ -216,10 +214,9 @@ def strings_of(text: str) -> str:
 
 
 def to_explain(texts: dict) -> set:
-    """What an operator may meet: the codes of alarms, the keys of the configuration."""
-    codes = {code for name, text in texts.items() if name.startswith("src/") for groups in ALARM.findall(text) for code in groups}
+    """What an operator may meet: the keys of the configuration."""
     keys = "".join(KEYS.findall(texts.get("src/scheduler/state/records.h", "")))
-    return codes - {""} | set(re.findall(r"X\(\d+, (\w+)", keys))
+    return set(re.findall(r"X\(\d+, (\w+)", keys))
 
 
 def command_faults(path: str, text: str, verbs: set, flags: set) -> list:
@@ -245,8 +242,7 @@ def main() -> int:
     invariants = parse(texts[DOCUMENT])
     faults = document_faults(invariants, defined)
     for name in sorted(to_explain(texts)):
-        page = ALARMS if name.isupper() else SETTINGS
-        faults += [f"{page}: does not explain {name}"] if f"`{name}`" not in texts.get(page, "") else []
+        faults += [f"{SETTINGS}: does not explain {name}"] if f"`{name}`" not in texts.get(SETTINGS, "") else []
     verbs = {verb for name, text in texts.items() if name.startswith("src/cli/") for verb in VERB.findall(text)}
     verbs |= set(OPERATOR.findall(texts["src/scheduler/state/command.h"]))
     flags = {flag for name, text in texts.items() if name.startswith("src/") for flag in FLAG.findall(text)} | {"help", "version"}

@@ -10,6 +10,7 @@
 
 #include "agent/common/mount_records.h"
 #include "agent/store/container_launch.h"
+#include "base/alarm_table/table.h"
 #include "base/log.h"
 #include "base/text_file.h"
 #include "wire/container_request.h"
@@ -96,8 +97,8 @@ static bool alarm_update(struct agent_profile *profile, size_t which, const stru
     static const struct {
         const char *code, *next;
     } texts[] = {
-        [HOST_MOUNT_MISSING] = {"AGENT_MOUNT_MISSING", "mount the disk; to start without its data instead"},
-        [HOST_MOUNT_CHANGED] = {"AGENT_MOUNT_CHANGED",
+        [HOST_MOUNT_MISSING] = {ALARM_AGENT_MOUNT_MISSING, "mount the disk; to start without its data instead"},
+        [HOST_MOUNT_CHANGED] = {ALARM_AGENT_MOUNT_CHANGED,
                                 "mount the original disk and restart its services; if the change is intended"},
     };
     struct host_alarm now = {0};

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "agent/shim/shim.h"
+#include "base/alarm_table/table.h"
 #include "base/clock.h"
 #include "base/log.h"
 
@@ -57,7 +58,7 @@ void orphans_stop_obsolete(struct orphans *o, const struct master_link *masters)
 bool orphans_alarm_update(const struct orphans *o, struct agent_profile *profile) {
     struct host_alarm now = {0};
     if (o->found.n) {
-        now.code = "AGENT_ORPHANS";
+        now.code = ALARM_AGENT_ORPHANS;
         (void)snprintf(now.text, sizeof now.text, "%zu running task%s missing from its work directory", o->found.n,
                        o->found.n == 1 ? " is" : "s are");
         (void)snprintf(

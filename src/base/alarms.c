@@ -40,7 +40,7 @@ static unsigned position_take(struct alarms *alarms, const char *code) {
     alarms->left_out++;
     struct alarm *more = &alarms->items[ALARMS_MAX - 1];
     *more = (struct alarm){
-        .code = "ALARMS_MORE", .next = "resolve the listed alarms, then check again", .of_cluster = true};
+        .code = ALARM_ALARMS_MORE, .next = "resolve the listed alarms, then check again", .of_cluster = true};
     (void)snprintf(more->text, sizeof more->text, "%u more alarms are active but not listed", alarms->left_out);
     return has_room ? ALARMS_MAX - 1 : 0;
 }
@@ -49,7 +49,7 @@ void alarms_add(struct alarms *alarms, const char *code, uint64_t begun_ms, cons
     alarms->last = position_take(alarms, code);
     if (!alarms->last) return;
     struct alarm *alarm = &alarms->items[alarms->last - 1];
-    *alarm = (struct alarm){.code = code, .of_cluster = alarms->of_cluster};
+    *alarm = (struct alarm){.code = code, .only_warns = alarm_only_warns(code, 0), .of_cluster = alarms->of_cluster};
     alarm->since_ms = begun_ms ? (int64_t)(clock_mono_ms() - begun_ms) : 0;
     (void)snprintf(alarm->next, sizeof alarm->next, "%s", next);
     va_list ap;

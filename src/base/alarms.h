@@ -10,14 +10,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/alarm_table/table.h"
+
 #define ALARMS_MAX 64
 
 struct alarm {
-    const char *code; /* static and stable, for programs: "DISK_SOFT" */
+    const char *code; /* static, such as ALARM_DISK_SOFT */
     int64_t since_ms; /* how long it has stood; 0: not known */
     char text[224];   /* what happened, and to what */
     char next[1024];  /* what to do about it */
-    bool only_warns;  /* it leaves the cluster healthy: wire/health/alarm_levels.h */
+    bool only_warns;  /* it leaves the cluster healthy */
     bool of_cluster;  /* any leader would raise it; otherwise it is about this master */
     uint64_t subject; /* tells alarms of one code apart: alarms_last_about; 0: not set */
     uint32_t agent;   /* the number of the agent whose machine is at fault; 0: none */
@@ -35,7 +37,7 @@ struct alarms { /* begins as all zero */
 /* Adds one. `begun_ms` is the monotonic time at which its cause appeared; 0: not known. `next` is copied. */
 void alarms_add(struct alarms *alarms, const char *code, uint64_t begun_ms, const char *next, const char *fmt, ...)
     __attribute__((format(printf, 5, 6)));
-/* Makes a warning of the alarm that was just added. */
+/* Makes a warning of the alarm that was just added, whose severity in the table is VARIES. */
 void alarms_last_only_warns(struct alarms *alarms);
 /* Sets the number of the agent, volume or other record that the alarm just added is about. The webhook gets one message
  * for each code and subject. */

@@ -133,7 +133,7 @@ static void alarm_hold(const struct replica *r, struct alarms *ret) {
                    "--data-dir DIR --index %s` on this host and restore that file, which drops this command and all "
                    "later ones (" CRASH_PROCEDURE ")",
                    r->crashed.index, r->crashed.n, crash_position_before(r->crashed.index, r->crashed.n, before));
-    alarms_add(ret, "HOLD", r->hold_ms, advice,
+    alarms_add(ret, ALARM_HOLD, r->hold_ms, advice,
                "log command %" PRIu64 ".%u has crashed this master %u times: the master has stopped applying entries, "
                "voting and acknowledging writes",
                r->crashed.index, r->crashed.n, r->crashed.count);

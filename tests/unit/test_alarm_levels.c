@@ -2,9 +2,9 @@
  * Which alarms are only warnings, also in the views of masters that are older than the program that merges them. */
 #include "../lib/cmocka_all.h"
 
+#include "base/alarm_table/table.h"
 #include "scheduler/reader/volumes/volume_reasons.h"
 #include "state_world.h"
-#include "wire/health/alarm_levels.h"
 #include "wire/health/cluster.h"
 
 static void an_alarm_counts_from_the_level_that_brought_it(void **unused) {

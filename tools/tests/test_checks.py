@@ -205,10 +205,9 @@ class References(unittest.TestCase):
         for text, faults in (('**"node N of\n  A is gone"**', 0), ('**"node N has gone"**', 1), ('a "quiet" word', 0)):
             self.assertEqual(len(check_references.quotation_faults(text, said)), faults, text)
 
-    def test_operators_are_told_of_every_alarm_and_of_commands_that_exist(self):
-        texts = {"src/a.c": 'alarms_add(ret, "DISK", 0,\n "next");\nalarm_add(s, arena, "DOWN", text, next);\n{"AGENT_FULL", "x"}\n',
-                 "src/scheduler/state/records.h": "#define CONFIG_KEYS(X) \\\n    X(1, a_ms, U64, 1) \\\n    X(2, b, U32, 2)\n\n#define X(3, c)\n"}
-        self.assertEqual(check_references.to_explain(texts), {"DISK", "DOWN", "AGENT_FULL", "a_ms", "b"})
+    def test_operators_are_told_of_every_key_and_of_commands_that_exist(self):
+        texts = {"src/scheduler/state/records.h": "#define CONFIG_KEYS(X) \\\n    X(1, a_ms, U64, 1) \\\n    X(2, b, U32, 2)\n\n#define X(3, c)\n"}
+        self.assertEqual(check_references.to_explain(texts), {"a_ms", "b"})
         verbs = {("status", ""), ("members", "add"), ("run", "")}
         for text, faults in (("conclave members add, conclave status says, conclave run it", 0), ("conclave members lists them", 1)):
             self.assertEqual(len(check_references.casual_faults("src/x.c", text, verbs)), faults, text)

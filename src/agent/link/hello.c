@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "agent/task/shortage_report.h"
+#include "base/alarm_table/table.h"
 #include "base/clock.h"
 #include "base/version.h"
 #include "mesos/v1/mesos.pb-c.h"
@@ -224,7 +225,7 @@ int condition_make(const struct agent_profile *profile, const struct engine *eng
     bool stalled = stall && stall->alarm;
     if (stalled) {
         conclave__link__alarm__init(&alarms[0]);
-        alarms[0].code = unconst("AGENT_DISK_STALLED");
+        alarms[0].code = unconst(ALARM_AGENT_DISK_STALLED);
         alarms[0].text = unconst(stall->text);
         alarms[0].next = unconst("check the host's kernel log (dmesg) and disk load; reconnect the disk, or unfreeze "
                                  "it after a snapshot. The agent then recovers automatically");
@@ -249,7 +250,7 @@ int condition_make(const struct agent_profile *profile, const struct engine *eng
         conclave__link__alarm__init(alarm);
         (void)snprintf(lost, sizeof lost, "it advertises %.60s, but its host no longer has that address",
                        profile->endpoint);
-        alarm->code = unconst("AGENT_ADDRESS_CHANGED");
+        alarm->code = unconst(ALARM_AGENT_ADDRESS_CHANGED);
         alarm->text = lost;
         alarm->next = unconst("restore the address, or set advertise to the new static address in "
                               "/etc/conclave/conclave.conf and run systemctl restart conclave-agent");

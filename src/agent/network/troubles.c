@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent/network/private.h"
+#include "base/alarm_table/table.h"
 #include "base/check.h"
 #include "base/log.h"
 
@@ -27,13 +28,13 @@ static void host_judge(const struct fabric *f, struct alarm_list *list) {
     if (!failure->code) failure = &f->proxy.failure;
     struct fabric_alarm *a;
     if (failure->code) {
-        a = alarm_add(list, "NETWORK_FAILED");
+        a = alarm_add(list, ALARM_NETWORK_FAILED);
         SAY(a->text, "%.159s", failure->text);
         SAY(a->next, "fix the error, or drain the machine; the agent retries every second");
     }
     if (f->tunnel.overlap.found) {
         const struct ipv4_range range = f->tunnel.overlap.range;
-        a = alarm_add(list, "NETWORK_OVERLAP");
+        a = alarm_add(list, ALARM_NETWORK_OVERLAP);
         SAY(a->text,
             "host network " IPV4_FORMAT
             "/%u%s%.15s overlaps %s; addresses assigned to stacks become unreachable on that network",
@@ -48,7 +49,7 @@ static void host_judge(const struct fabric *f, struct alarm_list *list) {
 static void roles_judge(const struct fabric *f, struct alarm_list *list) {
     const struct mark_groups *marks = f->options.marks;
     if (topology_is_empty(&f->topology) || !f->topology.settings.roles_apart || !marks || marks->parent_fd) return;
-    struct fabric_alarm *a = alarm_add(list, "NETWORK_ROLES_NOT_APART");
+    struct fabric_alarm *a = alarm_add(list, ALARM_NETWORK_ROLES_NOT_APART);
     SAY(a->text, "tasks can reach the networks of all roles because socket marking failed: %.80s", marks->failure.text);
     SAY(a->next, "allow the agent to use bpf(2) and cgroup v2, or drain the machine");
 }
@@ -58,7 +59,7 @@ static void firewall_judge(const struct fabric *f, struct alarm_list *list) {
     const struct paths *paths = &f->paths;
     if (!*paths->text) return;
     struct fabric_alarm *a =
-        alarm_add(list, paths->forwarding_blocked ? "NETWORK_FORWARD_DROPPED" : "NETWORK_HOST_CLOSED");
+        alarm_add(list, paths->forwarding_blocked ? ALARM_NETWORK_FORWARD_DROPPED : ALARM_NETWORK_HOST_CLOSED);
     bool fits = strlen(paths->advice) < sizeof a->next;
     SAY(a->text, "%s", paths->text);
     SAY(a->next, "%.159s",
@@ -71,7 +72,7 @@ static void peers_judge(const struct fabric *f, struct alarm_list *list) {
     const struct probe_findings *found = &f->findings;
     struct fabric_alarm *a;
     if (found->silent) {
-        a = alarm_add(list, "NETWORK_PEER_SILENT");
+        a = alarm_add(list, ALARM_NETWORK_PEER_SILENT);
         SAY(a->text, IPV4_FORMAT "%s not respond through the tunnel, so load balancing skips the affected copies",
             IPV4_PARTS(found->silent_host), found->silent > 1 ? " and others do" : " does");
         SAY(a->next,
@@ -79,7 +80,7 @@ static void peers_judge(const struct fabric *f, struct alarm_list *list) {
             (unsigned)f->topology.settings.tunnel_port);
     }
     if (found->narrow) {
-        a = alarm_add(list, "NETWORK_MTU");
+        a = alarm_add(list, ALARM_NETWORK_MTU);
         SAY(a->text, "packets of %u bytes to or from " IPV4_FORMAT " are dropped, but smaller packets are delivered",
             (unsigned)(f->tunnel.mtu + f->tunnel.overhead), IPV4_PARTS(found->narrow_host));
         SAY(a->next, "set the interface MTU on both machines to a value that the network path supports; the tunnel "
@@ -92,7 +93,7 @@ static void ports_judge(const struct fabric *f, struct alarm_list *list) {
     bool on_ipv4 = slab_next(&f->topology.ports_taken, 0, &key) != NULL;
     if (!on_ipv4 && !f->ipv6.port_taken) return;
     if (!on_ipv4) key = (uint64_t)f->ipv6.port_taken << 1;
-    struct fabric_alarm *a = alarm_add(list, "PUBLIC_PORT_TAKEN");
+    struct fabric_alarm *a = alarm_add(list, ALARM_PUBLIC_PORT_TAKEN);
     SAY(a->text, "cannot publish public port %u/%s%s on this host%s: already in use by another process",
         (unsigned)(key >> 1), key & 1 ? "udp" : "tcp",
         slab_count(&f->topology.ports_taken) > 1 ? " and other ports" : "", on_ipv4 ? "" : " over IPv6");

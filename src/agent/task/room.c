@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/task/room.h"
+#include "base/alarm_table/table.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -10,31 +11,34 @@
 static const struct {
     const char *code, *next;
 } lacks[ROOM_LACKS] = {
-    [ROOM_SHUTDOWN] = {"AGENT_HOST_SHUTS_DOWN", "no action needed; if the host does not shut down, restart the agent"},
-    [ROOM_HALT] = {"AGENT_STOPS_TASKS",
+    [ROOM_SHUTDOWN] = {ALARM_AGENT_HOST_SHUTS_DOWN,
+                       "no action needed; if the host does not shut down, restart the agent"},
+    [ROOM_HALT] = {ALARM_AGENT_STOPS_TASKS,
                    "no action needed; the agent accepts tasks again once all current tasks have stopped"},
-    [ROOM_DISK] = {"AGENT_DISK_FULL", "free up space on the agent's --work-dir file system"},
+    [ROOM_DISK] = {ALARM_AGENT_DISK_FULL, "free up space on the agent's --work-dir file system"},
     [ROOM_MEMORY] =
-        {"AGENT_MEMORY_SHORT",
+        {ALARM_AGENT_MEMORY_SHORT,
          "stop memory-intensive processes on the host, or raise service memory reservations to match usage"},
-    [ROOM_TASKS] = {"AGENT_TASKS_MAX", "raise the limit and restart the agent, or stop unneeded tasks; finished tasks "
-                                       "count until their framework acknowledges them"},
-    [ROOM_PROCESSES] = {"AGENT_NO_PROCESSES",
+    [ROOM_TASKS] = {ALARM_AGENT_TASKS_MAX,
+                    "raise the limit and restart the agent, or stop unneeded tasks; finished tasks "
+                    "count until their framework acknowledges them"},
+    [ROOM_PROCESSES] = {ALARM_AGENT_NO_PROCESSES,
                         "stop processes on the host, or raise its process limit (pids.max, TasksMax, kernel.pid_max)"},
-    [ROOM_DESCRIPTORS] = {"AGENT_NO_DESCRIPTORS", "raise the agent's hard limit on open files (LimitNOFILE)"},
-    [ROOM_GONE] = {"AGENT_WORK_DIR_GONE", "if the directory was moved, move it back; if it was deleted, restart the "
-                                          "agent to start with an empty directory"},
-    [ROOM_READ_ONLY] = {"AGENT_WORK_DIR_READ_ONLY",
+    [ROOM_DESCRIPTORS] = {ALARM_AGENT_NO_DESCRIPTORS, "raise the agent's hard limit on open files (LimitNOFILE)"},
+    [ROOM_GONE] = {ALARM_AGENT_WORK_DIR_GONE,
+                   "if the directory was moved, move it back; if it was deleted, restart the "
+                   "agent to start with an empty directory"},
+    [ROOM_READ_ONLY] = {ALARM_AGENT_WORK_DIR_READ_ONLY,
                         "check the host's kernel log for disk errors, repair the disk and remount it read-write"},
-    [ROOM_STARTS] = {"AGENT_STARTS_FAIL", "check the agent log; the agent retries automatically"},
-    [ROOM_REMOVALS] = {"AGENT_REMOVALS_LAG",
+    [ROOM_STARTS] = {ALARM_AGENT_STARTS_FAIL, "check the agent log; the agent retries automatically"},
+    [ROOM_REMOVALS] = {ALARM_AGENT_REMOVALS_LAG,
                        "no action needed; the agent resumes accepting tasks when sandbox cleanup catches up"},
-    [ROOM_SANDBOX] = {"AGENT_SANDBOX_STAYS",
+    [ROOM_SANDBOX] = {ALARM_AGENT_SANDBOX_STAYS,
                       "fix the error that prevents the sandbox from being deleted; the agent retries automatically"},
     [ROOM_KILL] =
-        {"AGENT_TASK_STAYS",
+        {ALARM_AGENT_TASK_STAYS,
          "inspect the task's processes on the host: thaw any frozen cgroup, and fix any unresponsive disk or mount"},
-    [ROOM_WORK] = {"AGENT_DISK_SHORT",
+    [ROOM_WORK] = {ALARM_AGENT_DISK_SHORT,
                    "free up space on the agent's --work-dir file system, or move volumes to another machine"},
 };
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "agent/task/shortage_report.h"
+#include "base/alarm_table/table.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -7,15 +8,15 @@
 static const struct {
     const char *code;
 } kinds[SHORTAGE_KINDS] = {
-    [SHORTAGE_OTHER_DISK] = {.code = "HOST_DISK_FULL"},
-    [SHORTAGE_CONNTRACK] = {.code = "HOST_CONNTRACK_FULL"},
-    [SHORTAGE_NEIGHBORS] = {.code = "HOST_NEIGHBORS_FULL"},
-    [SHORTAGE_PIDS] = {.code = "HOST_PROCESS_IDS"},
-    [SHORTAGE_FILES] = {.code = "HOST_OPEN_FILES"},
-    [SHORTAGE_INOTIFY_WATCHES] = {.code = "HOST_INOTIFY_WATCHES"},
-    [SHORTAGE_INOTIFY_INSTANCES] = {.code = "HOST_INOTIFY_INSTANCES"},
-    [SHORTAGE_PORTS] = {.code = "HOST_LOCAL_PORTS"},
-    [SHORTAGE_TERMINALS] = {.code = "HOST_TERMINALS"},
+    [SHORTAGE_OTHER_DISK] = {.code = ALARM_HOST_DISK_FULL},
+    [SHORTAGE_CONNTRACK] = {.code = ALARM_HOST_CONNTRACK_FULL},
+    [SHORTAGE_NEIGHBORS] = {.code = ALARM_HOST_NEIGHBORS_FULL},
+    [SHORTAGE_PIDS] = {.code = ALARM_HOST_PROCESS_IDS},
+    [SHORTAGE_FILES] = {.code = ALARM_HOST_OPEN_FILES},
+    [SHORTAGE_INOTIFY_WATCHES] = {.code = ALARM_HOST_INOTIFY_WATCHES},
+    [SHORTAGE_INOTIFY_INSTANCES] = {.code = ALARM_HOST_INOTIFY_INSTANCES},
+    [SHORTAGE_PORTS] = {.code = ALARM_HOST_LOCAL_PORTS},
+    [SHORTAGE_TERMINALS] = {.code = ALARM_HOST_TERMINALS},
 };
 
 static const struct shortage *cause_of(const struct shortage_report *report, enum room_lack lack) {

@@ -132,8 +132,7 @@ static void disk_check(const struct survey *s, struct findings *f) {
     for (size_t i = 0; i < s->masters; i++) {
         const struct surveyed *node = &s->nodes[i];
         if (metric(node, "conclave_disk_copy_on_write", &copies) && copies > 0)
-            findings_add(f,
-                         s->status->level == 1 ? VERDICT_NOTE : VERDICT_PROBLEM, /* as in wire/health/alarm_levels.h */
+            findings_add(f, s->status->level == 1 ? VERDICT_NOTE : VERDICT_PROBLEM, /* as in alarm_only_warns */
                          "on btrfs or XFS, free up space and restart the master; otherwise stop the master and move "
                          "its entire data directory to ext4 or XFS",
                          "%s uses a copy-on-write file system and will exit if its disk fills up", node->name);

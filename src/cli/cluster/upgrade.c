@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/alarm_table/table.h"
 #include "base/version.h"
 #include "cli/cluster/doctor.h"
 #include "scheduler/state/level.h"
@@ -12,7 +13,7 @@
 static void alarms_check(const struct survey *s, struct findings *f) {
     for (size_t i = 0; i < s->status->n_alarms; i++) {
         const Conclave__Admin__Alarm *alarm = s->status->alarms[i];
-        bool harmless = !strcmp(alarm->code, "VOLUME_SPLIT");
+        bool harmless = !strcmp(alarm->code, ALARM_VOLUME_SPLIT);
         findings_add(f, harmless ? VERDICT_NOTE : VERDICT_PROBLEM, alarm->next, "%s: %s", alarm->code, alarm->text);
     }
     findings_add(f, VERDICT_OK, NULL, "the cluster has a leader and no alarms");

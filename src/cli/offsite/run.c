@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/alarm_table/table.h"
 #include "base/bits.h"
 #include "base/clock.h"
 #include "base/hash.h"
@@ -37,7 +38,7 @@ static void progress_report(struct backup_run *r, const BackupStatus *status) {
 static void slow_uploads_report(struct backup_run *r, const BackupStatus *status) {
     for (size_t i = 0; i < status->n_warnings; i++) {
         const Conclave__BackupApi__Problem *w = status->warnings[i];
-        if (!strcmp(w->code, "VOLUME_BACKUP_SLOW") && bits_add(&r->warned, hash64_of(w->text, strlen(w->text)) | 1))
+        if (!strcmp(w->code, ALARM_VOLUME_BACKUP_SLOW) && bits_add(&r->warned, hash64_of(w->text, strlen(w->text)) | 1))
             stack_report("warning: %s; %s", w->text, w->next);
     }
 }

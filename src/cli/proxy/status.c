@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/alarm_table/table.h"
 #include "base/check.h"
 #include "cli/cluster/survey.h"
 #include "cli/proxy/proxy.h"
@@ -93,7 +94,7 @@ static void outages_read(struct service_client *c, struct report *r) {
     for (size_t i = 0; i < list->n_sites && r->outage_count < OUTAGES_MAX; i++) {
         const Conclave__Sites__Site *site = list->sites[i];
         if (!site->problem || !site->problem->outage || !site->problem->alerts) continue;
-        if (!strcmp(site->problem->code, "SITE_NO_ROUTE") || !is_surveyed(&r->survey, site->name))
+        if (!strcmp(site->problem->code, ALARM_SITE_NO_ROUTE) || !is_surveyed(&r->survey, site->name))
             r->outages[r->outage_count++] = site;
     }
 }

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/alarm_table/table.h"
 #include "base/check.h"
 #include "services/spec/proxy_labels.h"
 
@@ -71,7 +72,7 @@ void site_problems_print(const struct service_client *c, const ServiceRow *row, 
 static void outdated_problems_drop(ServiceRow *row) {
     size_t kept = 0;
     for (size_t i = 0; i < row->n_site_problems; i++)
-        if (strcmp(row->site_problems[i]->code, "SITE_NOT_RESPONDING") != 0)
+        if (strcmp(row->site_problems[i]->code, ALARM_SITE_NOT_RESPONDING) != 0)
             row->site_problems[kept++] = row->site_problems[i];
     row->n_site_problems = kept;
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/alarm_table/table.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/err_cause.h"
@@ -37,7 +38,7 @@ static bool disk_is_full(struct service_client *c, const VolumeRow *v) {
     (void)snprintf(prefix, sizeof prefix, "agent %.63s ", v->machine);
     for (size_t i = 0; i < status->n_alarms; i++) {
         const Conclave__Admin__Alarm *alarm = status->alarms[i];
-        if (!strcmp(alarm->code, "AGENT_DISK_FULL") && !strncmp(alarm->text, prefix, strlen(prefix))) return true;
+        if (!strcmp(alarm->code, ALARM_AGENT_DISK_FULL) && !strncmp(alarm->text, prefix, strlen(prefix))) return true;
     }
     return false;
 }

@@ -243,16 +243,16 @@ uint64_t admission_directory_of(const struct admission *a, uint64_t id) {
 void admission_alarms(const struct admission *a, struct alarms *ret) {
     if (a->waiting_ms != 0)
         alarms_add(
-            ret, "NOT_ADMITTED", a->waiting_ms,
+            ret, ALARM_NOT_ADMITTED, a->waiting_ms,
             "start the other masters; this master joins after more than half of them respond",
             "this master has a new data directory and is waiting to join; %u other masters have accepted it so far",
             a->accepted_count);
     if (a->non_voting != 0 && a->local->view.leader_id != 0)
-        alarms_add(ret, "CATCHING_UP", 0,
+        alarms_add(ret, ALARM_CATCHING_UP, 0,
                    "no action needed; fault tolerance is reduced by one master until the node catches up",
                    "this node has set its data aside, and cannot vote until it has caught up with the log");
     else if (a->non_voting != 0)
-        alarms_add(ret, "CATCHING_UP", a->leaderless_ms, repair_advice(a->repair),
+        alarms_add(ret, ALARM_CATCHING_UP, a->leaderless_ms, repair_advice(a->repair),
                    "this node has set its data aside, and cannot reach a leader to resync it; it cannot vote or "
                    "become the leader");
 }

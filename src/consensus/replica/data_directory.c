@@ -42,7 +42,7 @@ bool data_directory_gone_now(struct data_directory *d) {
 
 void data_directory_alarms(const struct data_directory *d, struct alarms *ret) {
     if (!data_directory_gone(d)) return;
-    alarms_add(ret, "DATA_DIRECTORY_GONE", d->gone_ms,
+    alarms_add(ret, ALARM_DATA_DIRECTORY_GONE, d->gone_ms,
                "do not restart this master: run `conclave snapshot save FILE` now, then see docs/RECOVERY.md, 'A data "
                "directory was deleted'",
                "%s: this master is running from memory and will exit when it next creates a snapshot or log file",

@@ -158,13 +158,13 @@ void disk_space_alarms(const struct disk_space *s, struct alarms *ret) {
     static const char next[] = "free up space on the data directory's disk, and service resumes automatically; a "
                                "removed volume stays in the trash on its disk until conclave volume rm --purge NAME";
     if (s->level == REPLICA_SPACE_SOFT)
-        alarms_add(ret, "DISK_SOFT", s->level_ms, next,
+        alarms_add(ret, ALARM_DISK_SOFT, s->level_ms, next,
                    "%" PRIu64
                    " MiB are free; new work is rejected when the leader or half of the voters have less than %" PRIu64
                    " MiB",
                    s->found.free_bytes >> 20, s->found.soft_bytes >> 20);
     if (s->level >= REPLICA_SPACE_HARD)
-        alarms_add(ret, "DISK_HARD", s->level_ms, next,
+        alarms_add(ret, ALARM_DISK_HARD, s->level_ms, next,
                    "%" PRIu64 " MiB are free; below %" PRIu64
                    " MiB, this master gives up leadership and cannot allocate more disk space for its log",
                    s->found.free_bytes >> 20, s->found.hard_bytes >> 20);

@@ -139,14 +139,14 @@ void disk_stall_tick(struct disk_stall *s, uint64_t now_ms) {
 void disk_stall_alarms(const struct disk_stall *s, struct alarms *ret) {
     const char *advice = master_fault_advice(MASTER_FAULT_DISK_STALLED);
     if (log_stalled(s))
-        alarms_add(ret, "DISK_STALLED", s->looked_ms - s->waited_ms, advice,
+        alarms_add(ret, ALARM_DISK_STALLED, s->looked_ms - s->waited_ms, advice,
                    "no log write has completed on this master's disk for %" PRIu64 " s: %s", s->waited_ms / 1000,
                    s->disk);
     else if (disk_stalled(s))
-        alarms_add(ret, "DISK_STALLED", s->looked_ms - s->probe.failing_ms, advice,
+        alarms_add(ret, ALARM_DISK_STALLED, s->looked_ms - s->probe.failing_ms, advice,
                    "disk test writes have hung or failed for %" PRIu64 " s: %s", s->probe.failing_ms / 1000, s->disk);
     else if (s->slow_since_ms != 0)
-        alarms_add(ret, "DISK_SLOW", s->slow_since_ms,
+        alarms_add(ret, ALARM_DISK_SLOW, s->slow_since_ms,
                    "check the disk's health and load (dmesg, iostat); leadership moves if a majority of masters have "
                    "faster disks",
                    "log writes to this master's disk take %" PRIu64 " ms: %s", s->slow_write_ms, s->disk);

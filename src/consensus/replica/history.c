@@ -164,7 +164,7 @@ bool history_replaced(const struct history *h) {
 void history_alarms(const struct history *h, struct alarms *ret) {
     if (!history_replaced(h)) return;
     alarms_add(
-        ret, "HISTORY_REPLACED", h->replaced.since_ms,
+        ret, ALARM_HISTORY_REPLACED, h->replaced.since_ms,
         "decide which history to keep (docs/RECOVERY.md, 'A data directory was rolled back'); --reinstall discards the "
         "local history",
         "applied entries %" PRIu64 " to %" PRIu64 " are not in the log of master %" PRIu64 " (term %" PRIu64

@@ -145,7 +145,7 @@ static void clock_alarm(const struct peer_healths *p, struct alarms *ret) {
     int64_t ahead_ms;
     if (p->count == 0 || clocks_compare(p, clock_wall_ms(), &ahead_ms) != CLOCKS_DIFFER) return;
     alarms_add(
-        ret, "CLOCK", 0,
+        ret, ALARM_CLOCK, 0,
         "compare the output of `date -u` on the masters and correct the clock; each job will then start its most "
         "recent missed run",
         "this master's clock is %lld s %s the other masters, so scheduled jobs do not start while it is the leader",
@@ -158,10 +158,11 @@ void peer_healths_alarms(const struct peer_healths *p, struct alarms *ret) {
         const struct peer_health_item *item = &p->items[i];
         if (!core_member(&p->local->core, item->id)) continue;
         if (item->health.space >= REPLICA_SPACE_SOFT)
-            alarms_add(ret, "PEER_DISK", 0, "free up space on that master's data disk; service resumes automatically",
+            alarms_add(ret, ALARM_PEER_DISK, 0,
+                       "free up space on that master's data disk; service resumes automatically",
                        "master %" PRIu64 " has %" PRIu64 " MiB free", item->id, item->health.free_bytes >> 20);
         if (item->differs_index != 0)
-            alarms_add(ret, "STATE_DIFFERS", item->differs_ms,
+            alarms_add(ret, ALARM_STATE_DIFFERS, item->differs_ms,
                        "start all masters so that a majority can determine the correct state, or run `conclave hash` "
                        "and replace the master whose state differs",
                        "the state of master %" PRIu64 " at entry %" PRIu64 " differs from this master's state",

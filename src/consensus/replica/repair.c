@@ -427,7 +427,7 @@ void repair_alarms(const struct repair *r, struct alarms *ret) {
     const struct repair_work *w = r->work;
     char entries[LOSS_TEXT_BYTES];
     if (!has_missing_entries(w)) return;
-    alarms_add(ret, "LOG_ENTRIES_MISSING", w->missing_ms, missing_advice(w),
+    alarms_add(ret, ALARM_LOG_ENTRIES_MISSING, w->missing_ms, missing_advice(w),
                "no leader can be elected: too many voters have damaged logs, and no master has %s",
                loss_describe(&w->verdict.extent, w->own.end, entries));
 }

@@ -184,7 +184,7 @@ void scrubber_alarms(const struct scrubber *s, struct alarms *ret) {
     if (s->damaged_ms == 0 || s->obstacle.code != 0) return;
     if (s->failure.code == 0 && clock_mono_ms() < s->damaged_ms + SLOW_REPAIR_MS) return;
     scrubber_status(s, &status);
-    alarms_add(ret, "DATA_DAMAGED", s->damaged_ms,
+    alarms_add(ret, ALARM_DATA_DAMAGED, s->damaged_ms,
                "do not restart this master: free up disk space or check the disk; the repair is retried automatically",
                "%s", status.problem);
 }

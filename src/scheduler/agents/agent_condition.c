@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/alarm_table/table.h"
 #include "base/hash.h"
 #include "conclave/link.pb-c.h"
 #include "wire/arena.h"
@@ -49,7 +50,7 @@ static int take(const Conclave__Link__Condition *in, struct agent_condition *ret
                                     .n = in->n_alarms};
     floating_ips_take(in, ret);
     for (size_t i = 0; i < in->n_alarms; i++) {
-        ret->disk_stalled |= !strcmp(in->alarms[i]->code, "AGENT_DISK_STALLED");
+        ret->disk_stalled |= !strcmp(in->alarms[i]->code, ALARM_AGENT_DISK_STALLED);
         printable_copy(ret->alarms[i].code, sizeof ret->alarms[i].code, in->alarms[i]->code);
         printable_copy(ret->alarms[i].text, sizeof ret->alarms[i].text, in->alarms[i]->text);
         printable_copy(ret->alarms[i].next, sizeof ret->alarms[i].next,

@@ -11,7 +11,7 @@
 static void alarms_of_overcommitted(const struct agents *a, const struct agents_census *census, struct alarms *ret) {
     const struct agent *first = census->overcommitted ? state_agent(a->lead->state, census->first_overcommitted) : NULL;
     if (!first) return;
-    alarms_add(ret, "OVERCOMMITTED", 0,
+    alarms_add(ret, ALARM_OVERCOMMITTED, 0,
                first->uncovered ? "restore the agents' previous resources (--resources), or release some reservations: "
                                   "conclave reservation ls"
                                 : "find the agents with conclave agent ls, then restore their previous resources "

@@ -124,7 +124,7 @@ void agents_brake_alarms(const struct agents *a, struct alarms *ret) {
     const struct agents_hearing *h = &a->hearing;
     const struct agent *missing = state_agent(a->lead->state, h->first_missing);
     if (missing)
-        alarms_add(ret, "AGENTS_SILENT", 0,
+        alarms_add(ret, ALARM_AGENTS_SILENT, 0,
                    "find the disconnected agents with conclave agent ls. On each host, check journalctl -u "
                    "conclave-agent for the cause, such as a changed address or an expired certificate. If the agent is "
                    "stopped or frozen, run systemctl restart conclave-agent, which keeps its tasks running. If a host "
@@ -133,14 +133,14 @@ void agents_brake_alarms(const struct agents *a, struct alarms *ret) {
                    missing->hostname,
                    h->marked ? "their copies are being replaced" : "the status of their tasks is unconfirmed");
     if (h->braked)
-        alarms_add(ret, "AGENTS_BRAKE", 0,
+        alarms_add(ret, ALARM_AGENTS_BRAKE, 0,
                    "check the network between masters and agents; if the machines have failed, run conclave agent "
                    "release-brake",
                    "%" PRIu32 " of %" PRIu32 " agents stopped responding at the same time, so the brake is engaged: "
                    "rescheduling of their tasks is delayed by up to %" PRIu64 " s beyond the timeout",
                    h->silent, h->counted, a->lead->config->brake.hold_ms / 1000);
     if (a->listening.starved && h->direct + h->indirect < h->counted)
-        alarms_add(ret, "LEADER_STARVED", 0,
+        alarms_add(ret, ALARM_LEADER_STARVED, 0,
                    "give the master more CPU, or transfer leadership: conclave members transfer",
                    "the leader on %.100s is too overloaded to detect agent failures reliably, so it is not marking "
                    "agents as unreachable",

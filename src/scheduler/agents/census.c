@@ -3,6 +3,7 @@
  * counted a piece at each tick, and questions get the last complete count, so they cost nothing. */
 #include <string.h>
 
+#include "base/alarm_table/table.h"
 #include "base/array.h"
 #include "base/clock.h"
 #include "base/hash.h"
@@ -10,7 +11,6 @@
 #include "scheduler/agents/private.h"
 #include "scheduler/state/agent_identity.h"
 #include "scheduler/state/drain.h"
-#include "wire/health/alarm_levels.h"
 
 /* Returns whether no earlier agent has reported this code. */
 static bool code_record(struct agents_census *c, const char *code) {

@@ -97,8 +97,8 @@ static const struct agent *absent_peer(struct agents *a, const char *text) {
 static const char *full_table_advice(struct agents *a, uint32_t agent, const char **ret_table) {
     const struct agent_link *l = agents_link_of(a, agent);
     for (size_t i = 0; l && l->condition && i < l->condition->n; i++) {
-        bool conntrack = !strcmp(l->condition->alarms[i].code, "HOST_CONNTRACK_FULL");
-        if (!conntrack && strcmp(l->condition->alarms[i].code, "HOST_NEIGHBORS_FULL") != 0) continue;
+        bool conntrack = !strcmp(l->condition->alarms[i].code, ALARM_HOST_CONNTRACK_FULL);
+        if (!conntrack && strcmp(l->condition->alarms[i].code, ALARM_HOST_NEIGHBORS_FULL) != 0) continue;
         *ret_table = conntrack ? "connection tracking" : "neighbor";
         return l->condition->alarms[i].next;
     }
@@ -110,9 +110,9 @@ static const char *full_table_advice(struct agents *a, uint32_t agent, const cha
 static bool full_table_alarm_add(struct agents *a, const struct agent *agent, const struct agent_link *l, size_t i,
                                  struct alarms *ret) {
     const char *code = l->condition->alarms[i].code, *text = l->condition->alarms[i].text, *table = "";
-    bool silent = !strcmp(code, "NETWORK_PEER_SILENT");
-    bool probes_lost = silent || !strcmp(code, "NETWORK_FORWARD_DROPPED") || !strcmp(code, "NETWORK_HOST_CLOSED") ||
-                       !strcmp(code, "NETWORK_MTU");
+    bool silent = !strcmp(code, ALARM_NETWORK_PEER_SILENT);
+    bool probes_lost = silent || !strcmp(code, ALARM_NETWORK_FORWARD_DROPPED) ||
+                       !strcmp(code, ALARM_NETWORK_HOST_CLOSED) || !strcmp(code, ALARM_NETWORK_MTU);
     if (!probes_lost) return false;
     const struct agent *full = agent;
     const char *advice = full_table_advice(a, agent->number, &table);
@@ -139,7 +139,7 @@ static void condition_alarm_add(struct agents *a, const struct agent *agent, con
                                 struct alarms *ret) {
     const struct agent_condition *c = l->condition;
     const struct agent *peer =
-        strcmp(c->alarms[i].code, "NETWORK_PEER_SILENT") ? NULL : absent_peer(a, c->alarms[i].text);
+        strcmp(c->alarms[i].code, ALARM_NETWORK_PEER_SILENT) ? NULL : absent_peer(a, c->alarms[i].text);
     char host[64], advice[200];
     if (!peer && full_table_alarm_add(a, agent, l, i, ret)) return;
     if (peer) {
@@ -163,6 +163,6 @@ void agents_condition_alarms(struct agents *a, const struct agents_census *censu
         for (size_t i = 0; l && l->condition && i < l->condition->n; i++)
             condition_alarm_add(a, agent, l, i, ret);
     }
-    if (more) alarms_add(ret, "AGENTS_MORE", 0, "check the leader's log", "%u more agents have alarms", more);
+    if (more) alarms_add(ret, ALARM_AGENTS_MORE, 0, "check the leader's log", "%u more agents have alarms", more);
     if (more && !census->unlisted_alarm) alarms_last_only_warns(ret);
 }

@@ -110,7 +110,7 @@ void agents_fence_alarms(const struct agents *a, struct alarms *ret) {
                    "tasks), run conclave snapshot save, then restore with --incarnation %" PRIu32,
                    state_incarnation_after(highest, clock_wall_ms()));
     alarms_add(
-        ret, "AGENTS_REFUSED", first->begun_ms, next,
+        ret, ALARM_AGENTS_REFUSED, first->begun_ms, next,
         "%u%s agents reject these masters because they have seen a newer cluster state, including the agent on %.60s",
         count, count == AGENTS_OUTSIDERS_MAX ? " or more" : "", first->host);
 }

@@ -52,7 +52,7 @@ void floating_ips_alarms(const struct floating_ips *ips, const struct state *sta
     char first[48], second[48];
     for (const struct floating_ip *ip = ips->items; ip < ips->items + ips->count; ip++) {
         if (ip->problem_agent) {
-            alarms_add(ret, "FLOATING_IP_FAILED", 0,
+            alarms_add(ret, ALARM_FLOATING_IP_FAILED, 0,
                        "see conclave logs floating-ip-keepalived; to replace a cloud credential, export the new one "
                        "and run conclave proxy up with --cloud",
                        "floating IP " IPV4_FORMAT " on %s: %s", IPV4_PARTS(ip->address),
@@ -60,13 +60,13 @@ void floating_ips_alarms(const struct floating_ips *ips, const struct state *sta
             alarms_last_about(ret, ip->address);
         }
         if (ip->holder_count == 0 && now_ms >= ip->unsettled_ms + UNASSIGNED_MS) {
-            alarms_add(ret, "FLOATING_IP_UNASSIGNED", ip->unsettled_ms,
+            alarms_add(ret, ALARM_FLOATING_IP_UNASSIGNED, ip->unsettled_ms,
                        "check that the proxy is running and that the peer list has the hosts' addresses; see "
                        "conclave logs floating-ip-keepalived",
                        "no connected host holds floating IP " IPV4_FORMAT, IPV4_PARTS(ip->address));
             alarms_last_about(ret, ip->address);
         } else if (ip->holder_count > 1 && now_ms >= ip->unsettled_ms + CONFLICT_MS) {
-            alarms_add(ret, "FLOATING_IP_CONFLICT", ip->unsettled_ms,
+            alarms_add(ret, ALARM_FLOATING_IP_CONFLICT, ip->unsettled_ms,
                        "allow VRRP (IP protocol 112) between the hosts, or run conclave proxy up with --cloud or "
                        "--hook, which needs no VRRP; with a proxy on every host, those need TCP port 112",
                        "several hosts hold floating IP " IPV4_FORMAT ", including %s and %s", IPV4_PARTS(ip->address),

@@ -61,10 +61,9 @@ void floating_peers_alarms(const struct state *state, struct alarms *ret) {
     if (!agent) return;
     printable_copy(address, sizeof address, p.settings.address);
     printable_copy(host, sizeof host, agent->hostname);
-    alarms_add(ret, "FLOATING_IP_PEERS_OUTDATED", 0,
+    alarms_add(ret, ALARM_FLOATING_IP_PEERS_OUTDATED, 0,
                p.settings.wants_all_peers ? "update the list of peers with conclave proxy up"
                                           : "list the current hosts with conclave proxy up --peers IP,...",
                "floating IP %s cannot move to %s, which %s", address, host,
                missing ? "is not in its list of peers" : "has left the cluster but is still in its list of peers");
-    alarms_last_only_warns(ret);
 }

@@ -170,12 +170,13 @@ void agents_health_alarms(const struct agents *a, struct alarms *ret) {
         char host[64];
         if (!agent || !stall) continue;
         printable_copy(host, sizeof host, agent->hostname);
-        alarms_add(ret, "AGENT_STALLED", 0, advice_for(stall), "agent %s is stalled and ineligible for new tasks: %s",
-                   host, agent_stall_text(stall));
+        alarms_add(ret, ALARM_AGENT_STALLED, 0, advice_for(stall),
+                   "agent %s is stalled and ineligible for new tasks: %s", host, agent_stall_text(stall));
         alarms_last_about(ret, agent->number);
         alarms_last_on_agent(ret, agent->number);
     }
     if (h->stalled > AGENTS_STALLS_LISTED)
-        alarms_add(ret, "AGENT_STALLED", 0, "check the leader's network first; list the agents with conclave agent ls",
+        alarms_add(ret, ALARM_AGENT_STALLED, 0,
+                   "check the leader's network first; list the agents with conclave agent ls",
                    "%" PRIu32 " more agents are stalled", h->stalled - AGENTS_STALLS_LISTED);
 }

@@ -122,7 +122,7 @@ static void expired_alarm(const struct agents *a, const struct tls_expired *expi
                    "run conclave join-token create --agent on a master, then conclave join %s TOKEN --agent on that "
                    "host. The agent keeps its volumes, and renews the new certificate automatically",
                    a->lead->config->http_advertise);
-    alarms_add(ret, "AGENT_CERTIFICATE_EXPIRED", 0,
+    alarms_add(ret, ALARM_AGENT_CERTIFICATE_EXPIRED, 0,
                a->issuer && a->issuer->ca ? next : "issue a new certificate with the same name (conclave cert agent)",
                "agent %s cannot connect: its certificate %s expired on %s", host, identity.name, date);
     alarms_last_about(ret, hash64_of(identity.name, strlen(identity.name)));
@@ -133,7 +133,7 @@ void agents_identity_alarms(const struct agents *a, const struct agents_census *
     const struct agent *agent = other->last_ms ? state_agent(a->lead->state, other->agent) : NULL;
     if (agent && clock_mono_ms() < other->last_ms + IMPOSTOR_MS)
         alarms_add(
-            ret, "AGENT_IMPOSTOR", 0,
+            ret, ALARM_AGENT_IMPOSTOR, 0,
             "check the rejected host. If it is the original agent, restore its old certificate and key and restart the "
             "agent. If those files are lost, run conclave clone reset --force to join as a new machine without the "
             "existing volumes. If the key that the host presented was stolen, run conclave agent revoke on the agent "
@@ -143,7 +143,7 @@ void agents_identity_alarms(const struct agents *a, const struct agents_census *
     for (size_t i = 0; a->tls && i < TLS_EXPIRED_MAX; i++)
         expired_alarm(a, &tls_expired_peers(a->tls)[i], ret);
     if (census->behind_the_ca)
-        alarms_add(ret, "CA_CHANGING", 0,
+        alarms_add(ret, ALARM_CA_CHANGING, 0,
                    "wait before continuing the CA rotation; to find agents that cannot renew their certificates, "
                    "search the agent logs for certificate_not_renewed",
                    "%" PRIu32 " agents have not picked up the CA change yet", census->behind_the_ca);

@@ -215,10 +215,9 @@ void image_limits_alarms(struct agents *a, struct alarms *ret) {
                        "raise the role's --max-image-mb or the agent's --image-store-mb%s",
                        role_quoted(usage->role, quoted),
                        usage->fetch_rejected ? "; also check the agent's free disk space" : "");
-        alarms_add(ret, "IMAGE_STORE_FULL", 0, next,
+        alarms_add(ret, ALARM_IMAGE_STORE_FULL, 0, next,
                    "images of role %.50s use %" PRIu64 " of %" PRIu64 " MB on %.50s%s", usage->role, usage->bytes >> 20,
                    usage->limit_bytes >> 20, agent->hostname, consequence);
-        alarms_last_only_warns(ret);
         alarms_last_about(ret, hash64_of(usage->role, strlen(usage->role)));
     }
 }

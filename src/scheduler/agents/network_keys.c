@@ -61,7 +61,7 @@ void agents_key_alarms(const struct agents *a, const struct agents_census *censu
     if (!agent || !first || !agents_cannot_encrypt(first)) return; /* The census is older. */
     printable_copy(host, sizeof host, agent->hostname);
     bool old = !(first->capabilities & CAPABILITY_KNOWS_ENCRYPTION);
-    alarms_add(ret, "NETWORK_CANNOT_ENCRYPT", 0,
+    alarms_add(ret, ALARM_NETWORK_CANNOT_ENCRYPT, 0,
                old ? "upgrade Conclave on the affected machine"
                    : "fix the reported cause; you do not need to restart the agent after modprobe wireguard or apt "
                      "install wireguard-go",

@@ -261,7 +261,7 @@ static void overlap_alarm(const struct state *state, struct alarms *ret) {
         char host[64];
         if (agent_given_up(agent)) continue;
         printable_copy(host, sizeof host, agent->hostname);
-        alarms_add(ret, "NETWORK_OVERLAP", 0,
+        alarms_add(ret, ALARM_NETWORK_OVERLAP, 0,
                    "take the stacks down, assign an unused range to the pool with conclave config set, and bring the "
                    "stacks back up",
                    "%s cannot run stacks because its host address " IPV4_FORMAT " is inside %s", host,
@@ -273,14 +273,14 @@ static void overlap_alarm(const struct state *state, struct alarms *ret) {
 void agents_networks_alarms(const struct agents *a, const struct agents_census *census, struct alarms *ret) {
     const char *oversized = a->networks.distributor ? distributor_oversized(a->networks.distributor) : NULL;
     if (oversized)
-        alarms_add(ret, "NETWORK_TOO_LARGE", 0, "split the services across several networks",
+        alarms_add(ret, ALARM_NETWORK_TOO_LARGE, 0, "split the services across several networks",
                    "the configuration of network %.100s exceeds 2 MB, so no more machines can join it", oversized);
     agents_key_alarms(a, census, ret);
     if (!state_has_networks(a->lead->state)) return;
     overlap_alarm(a->lead->state, ret);
     const struct network_counts counts = state_network_counts(a->lead->state);
     if (counts.blocks >= counts.blocks_max)
-        alarms_add(ret, "NETWORK_POOL_FULL", 0,
+        alarms_add(ret, ALARM_NETWORK_POOL_FULL, 0,
                    "check conclave agent ls for permanently retired machines and free their blocks with conclave agent "
                    "forget, which stops their tasks and makes their volumes unavailable. Otherwise, enlarge "
                    "network_pool, which requires taking all stacks down",

@@ -245,16 +245,15 @@ bool agents_replicas_take(struct agents *a, struct agent_link *l, const Conclave
 static bool slow_disk_warn(const struct volume_status *vs, struct alarms *ret) {
     const struct side_status *side = vs->primary.evidence.probe ? &vs->primary : &vs->secondary;
     if (side->evidence.probe == PROBE_OK || side->evidence.probe == PROBE_HUNG) return false;
-    alarms_add(ret, "VOLUME_DISK_SLOW", 0, "check the load and health of the volume's disk",
+    alarms_add(ret, ALARM_VOLUME_DISK_SLOW, 0, "check the load and health of the volume's disk",
                "a write to the disk of volume %.60s on %.60s took several seconds", vs->v->name, side->agent->hostname);
-    alarms_last_only_warns(ret);
     return true;
 }
 
 static bool side_fault_alarm(const struct volume_status *vs, struct alarms *ret) {
     const struct side_fault fault = volume_unlogged_fault(vs);
     if (!fault.text) return false;
-    alarms_add(ret, "VOLUME_ONE_COPY", 0,
+    alarms_add(ret, ALARM_VOLUME_ONE_COPY, 0,
                "keep the healthy replica's machine running. If the affected machine is restarting, wait; otherwise, "
                "check its log with journalctl -u conclave-agent",
                "the volume %.60s is not redundant: its %s on %.60s %s", vs->v->name,
@@ -267,7 +266,7 @@ static bool side_fault_alarm(const struct volume_status *vs, struct alarms *ret)
 /* From REPLICA_ADOPT_LEVEL on, a dispute lasts only until the next inventory. */
 static bool dispute_alarm(const struct volume_status *vs, struct alarms *ret) {
     if (state_config(vs->state)->level >= REPLICA_ADOPT_LEVEL || !volume_is_disputed(vs->scene, vs->v)) return false;
-    alarms_add(ret, "VOLUME_WAITS", 0, "run conclave config set level 5, so that the masters adopt the replicas",
+    alarms_add(ret, ALARM_VOLUME_WAITS, 0, "run conclave config set level 5, so that the masters adopt the replicas",
                "volume %.60s cannot fail over or recover, because the masters were rolled back and its replicas are "
                "newer than its record",
                vs->v->name);

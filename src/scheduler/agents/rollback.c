@@ -49,7 +49,7 @@ uint64_t agents_rollback_left_ms(const struct agents *a) {
 void agents_rollback_alarms(const struct agents *a, struct alarms *ret) {
     uint64_t left_ms = agents_rollback_left_ms(a);
     if (!left_ms) return;
-    alarms_add(ret, "MASTERS_ROLLED_BACK", 0,
+    alarms_add(ret, ALARM_MASTERS_ROLLED_BACK, 0,
                "check conclave volume ls, then repeat the lost changes, including deployments and revoked tokens. "
                "This alarm becomes a warning after one hour, and clears after one day",
                "the masters were started from older data, such as a VM snapshot, and have lost changes that the agent "

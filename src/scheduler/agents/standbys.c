@@ -45,7 +45,7 @@ void agents_standbys_alarms(const struct agents *a, struct alarms *ret) {
                 agent = state_agent(a->lead->state, a->standbys.cuts[cut].agent);
         if (!agent) continue;
         printable_copy(host, sizeof host, agent->hostname);
-        alarms_add(ret, "STANDBY_LINK_BROKEN", 0,
+        alarms_add(ret, ALARM_STANDBY_LINK_BROKEN, 0,
                    "open the port to all agents, and check the firewalls and routes between the two hosts. Keep the "
                    "leader running until this is fixed",
                    "agents such as %s cannot reach master %" PRIu64 " at %.64s, so a failover could disconnect them",

@@ -64,7 +64,7 @@ void agents_twins_alarms(const struct agents *a, struct alarms *ret) {
         if (!agent || now > t->last_ms + AGENTS_TWIN_MS) continue;
         const struct agent_link *here = agents_link_here(a, t->agent);
         alarms_add(
-            ret, "TWO_AGENTS", t->begun_ms,
+            ret, ALARM_TWO_AGENTS, t->begun_ms,
             "on the rejected machine, run conclave clone reset to register it as a new machine. If it is the original, "
             "shut down the other machine and run conclave clone adopt instead. The data on both disks is preserved",
             "duplicate agent %.60s (cloned work directory): active on %.40s (%.40s), rejected on %.40s (%.40s)",

@@ -46,7 +46,7 @@ void agents_unknown_replica_alarms(struct agents *a, const struct agents_census 
     const struct agent *agent = state_agent(state, census->first_with_unknown_replica);
     struct unknown_replica replicas[REPLICA_PORTS];
     if (!agent || !agents_unknown_replicas(a, agent, replicas)) return;
-    alarms_add(ret, "VOLUME_UNKNOWN_REPLICA", 0,
+    alarms_add(ret, ALARM_VOLUME_UNKNOWN_REPLICA, 0,
                state_config(state)->level < REPLICA_ADOPT_LEVEL
                    ? "list the replicas with conclave volume ls --unknown. To use their data again, run conclave "
                      "config set level 5 before you redeploy. To delete one, run conclave volume rm --unknown"

@@ -125,7 +125,7 @@ void agents_vouch_alarms(const struct agents *a, struct alarms *ret) {
     if (!soft || !soft->indirect_ms) return;
     printable_copy(host, sizeof host, agent->hostname);
     if (a->hearing.indirect > 1) (void)snprintf(more, sizeof more, " (and %" PRIu32 " more)", a->hearing.indirect - 1);
-    alarms_add(ret, "LINK_BROKEN", 0,
+    alarms_add(ret, ALARM_LINK_BROKEN, 0,
                "fix the network or firewall between the two hosts; the agent's tasks keep running",
                "agent %s%s and the leader on %.47s (%.47s) cannot reach each other; master %" PRIu64 " %s", host, more,
                a->lead->config->hostname, a->lead->config->link_advertise, soft->voucher,

@@ -27,7 +27,6 @@
 #include "scheduler/state/join_tokens.h"
 #include "scheduler/state/level.h"
 #include "scheduler/state/principals.h"
-#include "wire/health/alarm_levels.h"
 #include "wire/utf8.h"
 
 #define DAY_S     86400
@@ -46,10 +45,10 @@ static void alarms_of_certificate(const struct master_parts *parts, struct alarm
     tls_stats(parts->tls, &tls);
     if (tls.expires_s > (parts->issuer.ca ? parts->lead->config->certificate_s / 3 : TLS_ALARM_S)) return;
     if (tls.expires_s > 0)
-        alarms_add(ret, "CERTIFICATE_ENDS", 0, next, "the certificate or its CA expires in %" PRId64 " days",
+        alarms_add(ret, ALARM_CERTIFICATE_ENDS, 0, next, "the certificate or its CA expires in %" PRId64 " days",
                    tls.expires_s / DAY_S);
     else
-        alarms_add(ret, "CERTIFICATE_ENDS", 0, next, "the certificate or its CA has expired");
+        alarms_add(ret, ALARM_CERTIFICATE_ENDS, 0, next, "the certificate or its CA has expired");
 }
 
 /* Nobody watches a machine that an autoscaler starts, so its failure to join would go unnoticed. */
@@ -65,7 +64,7 @@ static void alarms_of_join_tokens(const struct state *state, struct alarms *ret)
         if (now_ms < t->expires_wall_ms)
             (void)snprintf(when, sizeof when, "expires within %" PRIu64 " h",
                            (t->expires_wall_ms - now_ms) / HOUR_MS + 1);
-        alarms_add(ret, "JOIN_TOKEN_ENDS", 0, next, "join token %" PRIu64 ", used in cloud-init user data, %s",
+        alarms_add(ret, ALARM_JOIN_TOKEN_ENDS, 0, next, "join token %" PRIu64 ", used in cloud-init user data, %s",
                    t->number, when);
         alarms_last_about(ret, t->number);
     }
@@ -85,7 +84,7 @@ static Conclave__Admin__Alarm *alarm_message(const struct alarm *alarm, struct a
 static void alarm_of_share(const struct shares *shares, const char *whose, unsigned used, unsigned share,
                            struct alarms *ret) {
     if (shares_tight(used, share))
-        alarms_add(ret, "CONNECTIONS", 0, "raise this master's open file limit (ulimit -Hn, LimitNOFILE=)",
+        alarms_add(ret, ALARM_CONNECTIONS, 0, "raise this master's open file limit (ulimit -Hn, LimitNOFILE=)",
                    "%u connections from %s are open, out of a maximum of %u: the open file limit is %" PRIu64, used,
                    whose, share, shares->limit);
 }
@@ -120,7 +119,7 @@ void api_alarms_collect(const struct call *call, struct alarms *ret) {
     notifier_alarms(parts->notifier, ret);
     if (parts->lead->current && state_principals_unconfirmed(parts->lead->state))
         alarms_add(
-            ret, "PRINCIPALS_RESTORED", 0,
+            ret, ALARM_PRINCIPALS_RESTORED, 0,
             "review conclave user ls, revoke any unwanted access, then run conclave user ls --confirm",
             "the cluster was restored, so users, permissions and API tokens revoked after the backup are valid again");
     for (struct alarm *alarm = ret->items; alarm < ret->items + ret->n; alarm++) {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Adds and updates the entries of the incident history (state/incidents/history.h). */
+#include "base/alarm_table/table.h"
 #include "scheduler/apply/apply_notice.h"
 #include "scheduler/state/incidents/history.h"
 #include "scheduler/state/wall_time.h"
@@ -33,7 +34,7 @@ static bool entry_apply(struct apply *a, const Conclave__Log__IncidentEntry *c) 
     if (!c->has_ended_ago_ms) return true;
     incident_entry_end(a->state, number, wall_before(a, c->ended_ago_ms));
     if (c->kind == INCIDENT_QUORUM && incident_entry_duration(entry, a->wall_ms) >= QUORUM_ALERT_MS)
-        notices_add_past_alarm(a, "NO_QUORUM", entry->text, entry->begun_wall_ms, entry->ended_wall_ms);
+        notices_add_past_alarm(a, ALARM_NO_QUORUM, entry->text, entry->begun_wall_ms, entry->ended_wall_ms);
     return true;
 }
 

@@ -7,7 +7,6 @@
 
 #include "base/ipv4.h"
 
-#define CODE      "MASTER_ADDRESS_CHANGED"
 #define PROCEDURE "Change master addresses in OPERATING.md"
 
 bool host_address_only_master(const struct leader *lead) {
@@ -30,20 +29,18 @@ static void peer_alarm(const struct replica_peer_status *peer, struct alarms *re
                    "if the host's address has changed, run conclave init --advertise %s on that host, and make the "
                    "address static. If the host is a clone, shut it down instead",
                    peer->source);
-    alarms_add(ret, CODE, 0, next, "master %" PRIu64 " is unreachable at %.47s, but connects from %s", peer->id,
-               logged.host, peer->source);
+    alarms_add(ret, ALARM_MASTER_ADDRESS_CHANGED, 0, next,
+               "master %" PRIu64 " is unreachable at %.47s, but connects from %s", peer->id, logged.host, peer->source);
     alarms_last_about(ret, peer->id);
-    alarms_last_only_warns(ret);
 }
 
 static void missing_alarm(const struct master_config *config, struct alarms *ret) {
     struct address own;
     if (address_parse(config->link_advertise, 0, 0, &own, NULL) || !own_address_lacks(&own)) return;
-    alarms_add(ret, CODE, 0,
+    alarms_add(ret, ALARM_MASTER_ADDRESS_CHANGED, 0,
                "unless NAT forwards that address to this host, restore it, or run conclave init --advertise ADDRESS on "
                "this host with its new static address. If all masters have moved, see " PROCEDURE,
                "no network interface has the configured address %.47s", own.host);
-    alarms_last_only_warns(ret);
 }
 
 static void followed_alarm(const struct detected_address *address, struct alarms *ret) {
@@ -54,10 +51,9 @@ static void followed_alarm(const struct detected_address *address, struct alarms
                    "in /etc/conclave/conclave.conf and run systemctl restart conclave-agent. If this host is a clone, "
                    "shut it down instead",
                    address->current.host);
-    alarms_add(ret, CODE, 0, next,
+    alarms_add(ret, ALARM_MASTER_ADDRESS_CHANGED, 0, next,
                "the address has changed from %.47s to %.47s, and other hosts may still use the old one",
                address->recorded.host, address->current.host);
-    alarms_last_only_warns(ret);
 }
 
 void host_address_alarms(const struct leader *lead, uint32_t agents_connected, struct alarms *ret) {

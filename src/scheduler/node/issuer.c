@@ -92,6 +92,6 @@ void issuer_files_changed(struct issuer *issuer) {
 
 void issuer_alarms(const struct issuer *issuer, struct alarms *ret) {
     if (issuer->failure.code)
-        alarms_add(ret, "RENEWAL_FAILS", 0, "fix the CA files, or copy ca.pem and ca.key from another master",
+        alarms_add(ret, ALARM_RENEWAL_FAILS, 0, "fix the CA files, or copy ca.pem and ca.key from another master",
                    "cannot renew the master's certificate: %.180s", issuer->failure.text);
 }

@@ -408,19 +408,20 @@ void keyring_alarms(const struct keyring *ring, struct alarms *ret) {
     uint64_t lost =
         ring->lead->current && !keys_may_arrive(ring) ? secrets_lost(ring->lead->state, &ring->keys, &example) : 0;
     if (lost)
-        alarms_add(ret, "SECRETS_LOST", 0,
+        alarms_add(ret, ALARM_SECRETS_LOST, 0,
                    "append the saved key to " DISK_KEY_FILE
                    " in a master's data directory, or set the secrets again; list them with conclave secret ls",
                    "the leader has no encryption key for %" PRIu64
                    " secret versions, including %.100s, so copies that mount them cannot start",
                    lost, example->name);
     if (*ring->erasure.error)
-        alarms_add(ret, "SECRET_KEY", 0, "remove the cause; the master retries automatically",
+        alarms_add(ret, ALARM_SECRET_KEY, 0, "remove the cause; the master retries automatically",
                    "cannot erase the values that a retired key opens: %.180s", ring->erasure.error);
     if (ring->failure.code)
-        alarms_add(ret, "SECRET_KEY", 0, repair, "cannot store the secrets encryption key: %.180s", ring->failure.text);
+        alarms_add(ret, ALARM_SECRET_KEY, 0, repair, "cannot store the secrets encryption key: %.180s",
+                   ring->failure.text);
     for (const struct holder *h = ring->holders; ring->lead->current && h < ring->holders + ring->holder_count; h++)
         if (h->lacking_ms && now_ms >= h->lacking_ms + OVERDUE_MS)
-            alarms_add(ret, "SECRET_KEY", h->lacking_ms, repair,
+            alarms_add(ret, ALARM_SECRET_KEY, h->lacking_ms, repair,
                        "master %" PRIu64 " is not accepting the secrets encryption key", h->id);
 }

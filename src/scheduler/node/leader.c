@@ -169,7 +169,7 @@ static void allowances_renew(struct leader *lead, uint64_t now_ms) {
 void leader_alarms(const struct leader *lead, struct alarms *ret) {
     uint64_t needed = memory_needed(lead), memory = replica_memory(lead->replica);
     if (lead->current && needed > memory)
-        alarms_add(ret, "MEMORY_SHORT", 0,
+        alarms_add(ret, ALARM_MEMORY_SHORT, 0,
                    "give each master more memory, and restart them one at a time; or remove frameworks that you no "
                    "longer need, which kills their tasks",
                    "the cluster state requires %" PRIu64 " MiB of memory per master, but only %" PRIu64
@@ -179,7 +179,7 @@ void leader_alarms(const struct leader *lead, struct alarms *ret) {
     state_counts(lead->state, &counts);
     uint64_t bound = state_config(lead->state)->state_bytes;
     if (lead->current && counts.bytes > bound / 10 * 9)
-        alarms_add(ret, "STATE_FULL", 0,
+        alarms_add(ret, ALARM_STATE_FULL, 0,
                    "raise the limit with conclave config set state_bytes; or remove frameworks that you no longer "
                    "need, which kills their tasks",
                    "the cluster state uses %" PRIu64 " of %" PRIu64

@@ -23,7 +23,7 @@ void region_seed_tick(struct region_seed *seed, struct leader *lead, uint64_t no
 void region_alarms(const struct leader *lead, struct alarms *ret) {
     const char *own = own_region(lead), *common = state_config(lead->state)->region;
     if (own && *common && strcmp(own, common) != 0)
-        alarms_add(ret, "MASTER_REGION", 0,
+        alarms_add(ret, ALARM_MASTER_REGION, 0,
                    "move this master to the same region as the other masters, or correct its --region flag or the "
                    "cluster's region setting",
                    "this master is in region %s, but the cluster's masters must be in %s", own, common);

@@ -242,13 +242,12 @@ void scrub_status(struct scrub *s, struct scrub_status *ret) {
 
 void scrub_alarms(const struct scrub *s, struct alarms *ret) {
     if (s->repeated)
-        alarms_add(ret, "DISK_UNRELIABLE", 0,
+        alarms_add(ret, ALARM_DISK_UNRELIABLE, 0,
                    "check the kernel log and the disk's SMART data, and replace the disk or the master; to dismiss "
                    "this alarm, delete " PREVIOUS_REPAIR_FILE " in the data directory",
                    "scrubbing found damaged files in %.120s more than once in %d days", s->config->replica.data_dir,
                    REPEAT_DAYS);
     if (s->tls_failure.code == 0) return;
-    alarms_add(ret, "TLS_FILES_UNUSABLE", 0, "restore the file before you restart this master",
+    alarms_add(ret, ALARM_TLS_FILES_UNUSABLE, 0, "restore the file before you restart this master",
                "the TLS files cannot be loaded: %.190s", s->tls_failure.text);
-    alarms_last_only_warns(ret);
 }

@@ -198,7 +198,7 @@ void voters_alarms(const struct leader *lead, struct alarms *ret) {
                                             "healthy for voter_replace_ms"
                                           : "run conclave config set level 5, so that the leader moves a vote to the "
                                             "standby master";
-    alarms_add(ret, "VOTERS_NOT_SPREAD", 0, advice,
+    alarms_add(ret, ALARM_VOTERS_NOT_SPREAD, 0, advice,
                "zone %s has %u of the %u voters%s, so the cluster would lose quorum if the zone failed", zone,
                voter_set_size(fatal), voter_set_size(voter_set_current(&view)),
                view.stores_goal ? " after an automatic change" : "");

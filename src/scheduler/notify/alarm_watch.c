@@ -5,10 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/array.h"
+#include "base/alarm_table/table.h"
 #include "scheduler/notify/subject.h"
 #include "scheduler/state/incidents/history.h"
-#include "wire/health/alarm_levels.h"
 #include "wire/health/master_alarms.h"
 
 #define POLL_MS     5000
@@ -17,7 +16,7 @@
 
 /* The problems of the kinds `master` and `machine` report these. */
 static bool is_reported_otherwise(const char *code) {
-    return master_alarm_has_code(code) || !strcmp(code, "AGENTS_UNREACHABLE");
+    return master_alarm_has_code(code) || !strcmp(code, ALARM_AGENTS_UNREACHABLE);
 }
 
 static void master_cause(uint64_t master, char ret[CAUSE_BYTES]) {
@@ -67,7 +66,8 @@ static void follower_take(struct alarm_watch *w, const struct views *views, uint
         if (view->node != id) continue;
         for (size_t k = 0; k < view->n_alarms && k < ALARMS_MAX; k++) {
             const Conclave__Admin__Alarm *a = view->alarms[k];
-            if (strcmp(a->code, "PEER_DISK") != 0 && !alarm_only_warns(a->code, state_config(w->lead->state)->level))
+            if (strcmp(a->code, ALARM_PEER_DISK) != 0 &&
+                !alarm_only_warns(a->code, state_config(w->lead->state)->level))
                 alarm_append(&w->polled, a->code, id, NULL, a->text, a->next);
         }
         return;
@@ -93,7 +93,7 @@ static void merged_take(struct alarm_watch *w, const struct views *views) {
     const Conclave__Admin__Status *merged = views_merge(views, &arena);
     for (size_t i = 0; merged && i < merged->n_alarms; i++) {
         const Conclave__Admin__Alarm *a = merged->alarms[i];
-        w->no_quorum |= !strcmp(a->code, "NO_QUORUM");
+        w->no_quorum |= !strcmp(a->code, ALARM_NO_QUORUM);
         if (!is_raised_by_one(before, count, a->code)) alarm_append(&w->polled, a->code, 0, NULL, a->text, a->next);
     }
     arena_done(&arena);
@@ -106,7 +106,7 @@ static void own_port_check(struct alarm_watch *w, const struct views *views, uin
         answered |= views->items[i]->node == id;
     w->reached_self |= answered;
     if (!answered && w->reached_self)
-        alarm_append(&w->polled, "MASTER_SILENT", id, NULL, "the leader's HTTP port has stopped responding",
+        alarm_append(&w->polled, ALARM_MASTER_SILENT, id, NULL, "the leader's HTTP port has stopped responding",
                      LEADER_SILENT_ADVICE);
 }
 
@@ -131,28 +131,9 @@ void alarm_watch_tick(struct alarm_watch *w, uint64_t now_ms) {
     w->sources.poll(w->sources.ctx, on_polled, w);
 }
 
-/* These warnings leave the cluster healthy, but the data's owner must learn of them before it is needed. */
-static bool threatens_data(const char *code) {
-    static const char *const codes[] = {"RESTORE_POINT_EVICTED", "RESTORE_POINT_NOT_MIRRORED", "VOLUME_BACKUP_SLOW",
-                                        "VOLUME_BACKUP_SPACE", "VOLUME_SHRANK"};
-    for (size_t i = 0; i < ARRAY_SIZE(codes); i++)
-        if (!strcmp(code, codes[i])) return true;
-    return false;
-}
-
-/* Their warnings reach the webhook too, because they precede an outage. */
-static bool is_of_sites(const char *code) {
-    return !strncmp(code, "SITE_", strlen("SITE_")) || !strcmp(code, "PROXY_NOT_RESPONDING") ||
-           !strcmp(code, "FLOATING_IP_PEERS_OUTDATED");
-}
-
 static void site_alerts_keep(struct buf *problems, const struct state *state) {
-    static const char *const codes[] = {
-        "PROXY_NOT_RESPONDING",        "SITE_CERTIFICATE_EXPIRED", "SITE_CERTIFICATE_EXPIRING",
-        "SITE_CERTIFICATE_INCOMPLETE", "SITE_DNS_CHANGED",         "SITE_LIMIT",
-        "SITE_NOT_RESPONDING",         "SITE_NO_CERTIFICATE",      "SITE_NO_ROUTE"};
-    for (size_t i = 0; i < ARRAY_SIZE(codes); i++)
-        alerts_keep(problems, state, NULL, codes[i]);
+    for (const struct alarm_kind *kind = NULL; (kind = alarm_kind_after(kind));)
+        if (kind->traits & TRAIT_SITE_CHECK) alerts_keep(problems, state, NULL, kind->code);
 }
 
 static bool is_first_of_code(const struct alarms *alarms, const struct alarm *alarm) {
@@ -168,9 +149,9 @@ void alarm_watch_list(const struct alarm_watch *w, struct buf *problems) {
     w->sources.collect(w->sources.ctx, &alarms);
     bool incomplete = alarms.left_out > 0;
     for (const struct alarm *a = alarms.items; a < alarms.items + alarms.n; a++) {
-        bool of_cluster = a->of_cluster || a->subject || !strcmp(a->code, "PEER_DISK");
-        incomplete |= !strcmp(a->code, "AGENTS_MORE");
-        if (!a->only_warns || threatens_data(a->code) || is_of_sites(a->code))
+        bool of_cluster = a->of_cluster || a->subject || !strcmp(a->code, ALARM_PEER_DISK);
+        incomplete |= !strcmp(a->code, ALARM_AGENTS_MORE);
+        if (!a->only_warns || alarm_has_trait(a->code, TRAIT_ALERTS))
             alarm_append(problems, a->code, of_cluster ? 0 : r.node_id, a, a->text, a->next);
     }
     for (const struct alarm *a = alarms.items; incomplete && a < alarms.items + alarms.n; a++)

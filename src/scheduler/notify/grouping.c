@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/alarm_table/table.h"
 #include "base/array.h"
 #include "base/reason_codes.h"
 #include "scheduler/node/drill_target.h"
@@ -52,27 +53,12 @@ enum link {
     LINK_ANY_FAULT,
 };
 
-/* An alarm that is not listed always forms its own incident, so that no fault can hide it. */
 static enum link alarm_link(const char *code) {
-    static const struct {
-        const char *code;
-        enum link link;
-    } symptoms[] = {
-        {"AGENT_DISK_STALLED", LINK_SAME_HOST},  {"AGENT_HOST_SHUTS_DOWN", LINK_SAME_HOST},
-        {"AGENT_STALLED", LINK_SAME_HOST},       {"CATCHING_UP", LINK_SAME_HOST},
-        {"DATA_DIRECTORY_GONE", LINK_SAME_HOST}, {"DISK_HARD", LINK_SAME_HOST},
-        {"DISK_SLOW", LINK_SAME_HOST},           {"DISK_SOFT", LINK_SAME_HOST},
-        {"DISK_STALLED", LINK_SAME_HOST},        {"LINK_BROKEN", LINK_SAME_HOST},
-        {"NETWORK_PEER_SILENT", LINK_SAME_HOST}, {"NOT_ADMITTED", LINK_SAME_HOST},
-        {"VOLUME_ONE_COPY", LINK_SAME_HOST},     {"VOLUME_WAITS", LINK_SAME_HOST},
-        {"AGENTS_BRAKE", LINK_ANY_AGENT},        {"AGENTS_MORE", LINK_ANY_AGENT},
-        {"AGENTS_SILENT", LINK_ANY_AGENT},       {"ALARMS_MORE", LINK_ANY_AGENT},
-        {"MASTER_SILENT", LINK_ANY_MASTER},      {"NO_QUORUM", LINK_ANY_MASTER},
-        {"PEER_DISK", LINK_ANY_MASTER},          {"STANDBY_LINK_BROKEN", LINK_ANY_FAULT},
-    };
-    for (size_t i = 0; i < ARRAY_SIZE(symptoms); i++)
-        if (!strcmp(symptoms[i].code, code)) return symptoms[i].link;
-    return LINK_NONE;
+    const unsigned traits = alarm_kind_of(code)->traits;
+    if (traits & TRAIT_HOST_SYMPTOM) return LINK_SAME_HOST;
+    if (traits & TRAIT_AGENT_SYMPTOM) return LINK_ANY_AGENT;
+    if (traits & TRAIT_MASTER_SYMPTOM) return LINK_ANY_MASTER;
+    return traits & TRAIT_ANY_SYMPTOM ? LINK_ANY_FAULT : LINK_NONE;
 }
 
 static enum link reason_link(const char *code) {

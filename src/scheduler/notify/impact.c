@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "base/alarm_table/table.h"
 #include "scheduler/notify/impact.h"
 
 #include <inttypes.h>
@@ -14,7 +15,7 @@ struct list {
 
 /* These mean that the cluster will not recover by itself. All other symptoms only repeat their fault. */
 static bool needs_decision(const struct incident_entry *e) {
-    return e->kind == INCIDENT_ALARM && (!strcmp(e->name, "AGENTS_BRAKE") || !strcmp(e->name, "VOLUME_WAITS"));
+    return e->kind == INCIDENT_ALARM && (!strcmp(e->name, ALARM_AGENTS_BRAKE) || !strcmp(e->name, ALARM_VOLUME_WAITS));
 }
 
 static bool share_subject(const struct incident_entry *a, const struct incident_entry *b) {
@@ -23,7 +24,7 @@ static bool share_subject(const struct incident_entry *a, const struct incident_
 
 /* Each subject is listed once, with its worst severity. */
 static bool is_listed(const struct incident *incident, const struct incident_entry *e) {
-    if (e->kind == INCIDENT_ALARM && !needs_decision(e) && strcmp(e->name, "VOLUME_ONE_COPY") != 0) return false;
+    if (e->kind == INCIDENT_ALARM && !needs_decision(e) && strcmp(e->name, ALARM_VOLUME_ONE_COPY) != 0) return false;
     for (size_t i = 0; i < incident->count; i++) {
         const struct incident_entry *other = incident->entries[i];
         if (other == e || !share_subject(other, e)) continue;

@@ -190,10 +190,9 @@ void notifier_alarms(const struct notifier *n, struct alarms *ret) {
     const struct target *const targets[] = {&n->webhook, &n->heartbeat};
     for (size_t i = 0; i < sizeof targets / sizeof *targets; i++) {
         if (!targets[i]->failing_ms) continue;
-        alarms_add(ret, "NOTIFY_FAILS", targets[i]->failing_ms,
+        alarms_add(ret, ALARM_NOTIFY_FAILS, targets[i]->failing_ms,
                    "check that the leader can reach the URL, or change it with conclave config set",
                    "requests to %s are failing: %.150s", targets[i]->key, targets[i]->failure.text);
-        alarms_last_only_warns(ret);
     }
 }
 

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/array.h"
+#include "base/alarm_table/table.h"
 #include "base/reason_codes.h"
 #include "scheduler/operations/operations.h"
 #include "scheduler/operations/roll/roll.h"
@@ -16,28 +16,11 @@ static bool is_held(const struct agent *agent) {
     return agent && agent->held;
 }
 
-/* These do not say which host they miss. A second failure still raises the alert of its own machine or master. */
-static bool follows_any_absence(const char *code) {
-    static const char *const codes[] = {"AGENTS_SILENT",       "LINK_BROKEN",         "MASTER_LINK_BROKEN",
-                                        "NETWORK_PEER_SILENT", "STANDBY_LINK_BROKEN", "VOTERS_NOT_SPREAD"};
-    for (size_t i = 0; i < ARRAY_SIZE(codes); i++)
-        if (!strcmp(code, codes[i])) return true;
-    return false;
-}
-
-/* A full disk or damaged data on a held host is news all the same. */
-static bool follows_own_absence(const char *code) {
-    static const char *const codes[] = {"AGENT_HOST_SHUTS_DOWN", "AGENT_STOPS_TASKS",    "CATCHING_UP",
-                                        "MASTER_SILENT",         "PROXY_NOT_RESPONDING", "VOLUME_ONE_COPY"};
-    for (size_t i = 0; i < ARRAY_SIZE(codes); i++)
-        if (!strcmp(code, codes[i])) return true;
-    return false;
-}
-
+/* A second failure still raises the alert of its own machine or master, and a full disk on a held host is news too. */
 static bool alarm_is_planned(const struct state *state, const struct problem *p) {
     const struct volume *volume = p->volume ? state_volume(state, p->volume) : NULL;
-    if (follows_any_absence(p->name)) return true;
-    if (!follows_own_absence(p->name)) return false;
+    if (alarm_has_trait(p->name, TRAIT_ANY_ABSENCE)) return true;
+    if (!alarm_has_trait(p->name, TRAIT_OWN_ABSENCE)) return false;
     if (volume) return is_held(volume_agent(state, volume)) || is_held(volume_secondary(state, volume));
     return is_held(state_agent(state, p->agent)) || state_op_holding_master(state, p->master);
 }

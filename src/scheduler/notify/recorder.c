@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/alarm_table/table.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "scheduler/agents/agents.h"
@@ -267,7 +268,7 @@ static const struct agent *agent_at_fault(const struct recorder *r, const struct
 /* The alarm about a link between two masters also covers the stable period after its repair. */
 static bool is_repaired_link(const struct recorder *r, const struct problem *p) {
     struct replica_status status;
-    if (strcmp(p->name, "MASTER_LINK_BROKEN") != 0) return false;
+    if (strcmp(p->name, ALARM_MASTER_LINK_BROKEN) != 0) return false;
     uint64_t ends = strtoull(p->cause, NULL, 10);
     replica_status(r->parts->lead->replica, &status);
     unsigned a = masters_health_index(&status.health, ends >> 32),

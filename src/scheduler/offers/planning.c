@@ -156,7 +156,7 @@ void planning_alarms(const struct planning *p, struct alarms *ret) {
     for (const struct suspect *s = suspects; s < suspects + count; s++) {
         char host[64];
         printable_copy(host, sizeof host, s->agent->hostname);
-        alarms_add(ret, "WORK_FAILS", 0,
+        alarms_add(ret, ALARM_WORK_FAILS, 0,
                    "find a failed task with conclave task ls --all and check its output with conclave task logs; then "
                    "fix the machine and restart its agent, or drain it",
                    "agent %s: %s failed %" PRIu32 " times in a row on this agent but succeeds elsewhere", host,
@@ -165,7 +165,7 @@ void planning_alarms(const struct planning *p, struct alarms *ret) {
         if (!s->is_trusted) alarms_last_only_warns(ret);
     }
     if (p->zone_failed_ms && clock_mono_ms() - p->zone_failed_ms < ZONE_ALARM_MS)
-        alarms_add(ret, "TIME_ZONE", 0,
+        alarms_add(ret, ALARM_TIME_ZONE, 0,
                    "install or update tzdata on every master; the most recent missed run will then start",
                    "the leader cannot schedule a job: %.180s", p->zone_error.text);
 }

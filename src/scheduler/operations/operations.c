@@ -87,16 +87,16 @@ void operations_alarms(const struct operations *o, struct alarms *ret) {
                            "fix the cause (see conclave operation show %" PRIu64
                            "), then run conclave operation resume %" PRIu64,
                            op->number, op->number);
-            alarms_add(ret, "OPERATION_HALTED", 0, next, "operation %" PRIu64 " (%s) has halted: %s", op->number,
+            alarms_add(ret, ALARM_OPERATION_HALTED, 0, next, "operation %" PRIu64 " (%s) has halted: %s", op->number,
                        op_kind_name(op->kind), op->message);
             alarms_last_about(ret, op->number);
         } else if (waiting_for && op->hold == HOLD_NONE && leader_cluster_ms(lead) - op->changed_ms >= LONG_WAIT_MS) {
             (void)snprintf(next, sizeof next, "remove the obstacle, or run conclave operation cancel %" PRIu64,
                            op->number);
-            alarms_add(ret, "OPERATION_WAITING", 0, next, "operation %" PRIu64 " (%s) has waited for over an hour: %s",
-                       op->number, op_kind_name(op->kind), waiting_for);
+            alarms_add(ret, ALARM_OPERATION_WAITING, 0, next,
+                       "operation %" PRIu64 " (%s) has waited for over an hour: %s", op->number, op_kind_name(op->kind),
+                       waiting_for);
             alarms_last_about(ret, op->number);
-            alarms_last_only_warns(ret);
         }
     }
 }

@@ -486,7 +486,7 @@ void reader_state_replaced(struct reader *r) {
 
 void reader_alarms(const struct reader *r, struct alarms *ret) {
     if (r->differed_ms)
-        alarms_add(ret, "READER_DIFFERS", r->differed_ms,
+        alarms_add(ret, ALARM_READER_DIFFERS, r->differed_ms,
                    "compare state hashes with conclave hash, restart this master, and check its host for faulty RAM",
                    "the query cache no longer matches the cluster state: %s", r->difference);
 }

@@ -82,7 +82,7 @@ static void proxy_alarms_add(const struct site_context *c, const struct service 
     char next[300];
     if (proxy->stopped && c->table.count) {
         (void)snprintf(next, sizeof next, "run conclave start %s", proxy->name);
-        alarms_add(ret, "PROXY_NOT_RESPONDING", 0, next, "the proxy is stopped, so no site is served");
+        alarms_add(ret, ALARM_PROXY_NOT_RESPONDING, 0, next, "the proxy is stopped, so no site is served");
         alarms_last_only_warns(ret);
     }
     for (size_t i = 0; i < c->host_count; i++)
@@ -95,7 +95,7 @@ static void proxy_alarms_add(const struct site_context *c, const struct service 
             next, sizeof next,
             "see conclave logs %s, and check that the machine is up and admits the masters to ports 80 and 443",
             proxy->name);
-        alarms_add(ret, "PROXY_NOT_RESPONDING", 0, next, "the proxy on %.100s does not respond to the leader",
+        alarms_add(ret, ALARM_PROXY_NOT_RESPONDING, 0, next, "the proxy on %.100s does not respond to the leader",
                    agent->hostname);
         alarms_last_about(ret, h->agent);
         alarms_last_on_agent(ret, h->agent);
@@ -129,8 +129,8 @@ static void routeless_alarm_add(const struct site_context *c, const struct servi
         if (!agent || h->routeless_checks < ROUTER_FAILED_CHECKS) continue;
         (void)snprintf(next, sizeof next, "find the cause with conclave logs %s%s", proxy->name,
                        c->delivery == PROXY_POLLS ? ", or run conclave proxy up --update" : "");
-        alarms_add(ret, "SITE_NO_ROUTE", 0, next, "the proxy on %.100s has not loaded any routes, so sites return 404",
-                   agent->hostname);
+        alarms_add(ret, ALARM_SITE_NO_ROUTE, 0, next,
+                   "the proxy on %.100s has not loaded any routes, so sites return 404", agent->hostname);
         alarms_last_about(ret, h->agent);
         alarms_last_only_warns(ret);
         return;
@@ -142,9 +142,8 @@ static void conversion_alarm_add(const struct site_context *c, const struct serv
     const struct version *version = state_version(c->lead->state, proxy->version);
     if (!spec_proxy_is_partly_converted(version->parsed) || clock_wall_ms() < version->created_wall_ms + CONVERSION_MS)
         return;
-    alarms_add(ret, "PROXY_PARTLY_CONVERTED", 0, "run conclave proxy up --every-host",
+    alarms_add(ret, ALARM_PROXY_PARTLY_CONVERTED, 0, "run conclave proxy up --every-host",
                "the conversion of the proxy is unfinished, so its hosts do not serve their own ports yet");
-    alarms_last_only_warns(ret);
 }
 
 /* Reports the routers that belong to no site, such as those with only HostRegexp. Each team gets one alarm. */
@@ -163,7 +162,7 @@ static void router_alarms_add(const struct site_context *c, const struct site_ci
         if (known < count || count == ROUTER_ALARMS_MAX) continue;
         teams[count++] = team;
         (void)snprintf(next, sizeof next, SITE_REJECTION_ADVICE, circumstances->proxy, r->planned->service);
-        alarms_add(ret, "SITE_NO_ROUTE", 0, next, "the proxy has rejected router %s of %s", r->planned->name,
+        alarms_add(ret, ALARM_SITE_NO_ROUTE, 0, next, "the proxy has rejected router %s of %s", r->planned->name,
                    r->planned->service);
         alarms_last_about(ret, r->planned->id);
         alarms_last_only_warns(ret);
@@ -187,7 +186,7 @@ static void removal_alarm_add(const struct state *state, struct alarms *ret) {
         has_sites = has_sites || spec_is_proxied(spec);
     }
     if (!has_sites) return;
-    alarms_add(ret, "PROXY_NOT_RESPONDING", 0, "run conclave proxy up --every-host",
+    alarms_add(ret, ALARM_PROXY_NOT_RESPONDING, 0, "run conclave proxy up --every-host",
                "the proxy was removed, so no site is served");
     alarms_last_only_warns(ret);
 }
@@ -204,9 +203,9 @@ void site_alarms_add(const struct site_context *c, const struct site_circumstanc
     conversion_alarm_add(c, proxy, ret);
     router_alarms_add(c, circumstances, ret);
     if (c->role_over_limit) {
-        alarms_add(ret, "SITE_LIMIT", 0, "remove names from its rules, or use HostRegexp with a wildcard certificate",
+        alarms_add(ret, ALARM_SITE_LIMIT, 0,
+                   "remove names from its rules, or use HostRegexp with a wildcard certificate",
                    "role %.100s has too many sites, so its newest get no checks or certificates", c->role_over_limit);
-        alarms_last_only_warns(ret);
     }
     for (size_t i = 0; i < c->table.count; i++) {
         struct site_verdict verdict;
@@ -224,7 +223,6 @@ void acme_client_alarms_add(const struct state *state, struct alarms *ret) {
     if (!proxy || spec_proxy_delivery(state_version(state, proxy->version)->parsed) != PROXY_GETS_CERTIFICATES ||
         acme_client_is_installed())
         return;
-    alarms_add(ret, "ACME_CLIENT_MISSING", 0, "install the package " ACME_PROGRAM " on that host",
+    alarms_add(ret, ALARM_ACME_CLIENT_MISSING, 0, "install the package " ACME_PROGRAM " on that host",
                ACME_PROGRAM " is not installed, so this master cannot order or renew certificates while it leads");
-    alarms_last_only_warns(ret);
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/alarm_table/table.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/ipv4.h"
@@ -277,7 +278,7 @@ static bool has_dns_alert(const struct state *state, const struct site_entry *si
     (void)snprintf(own, sizeof own, "%" PRIu64, site_alarm_subject(site));
     (void)snprintf(team, sizeof team, "%" PRIu64, site->team | 1);
     for (const struct incident_entry *e = NULL; (e = incident_entry_after(state, e));)
-        if (e->active && e->kind == INCIDENT_ALARM && !strcmp(e->name, "SITE_DNS_CHANGED") &&
+        if (e->active && e->kind == INCIDENT_ALARM && !strcmp(e->name, ALARM_SITE_DNS_CHANGED) &&
             (!strcmp(e->subject, own) || !strcmp(e->subject, team)))
             return true;
     return false;

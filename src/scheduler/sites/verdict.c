@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "base/alarm_table/table.h"
 #include "scheduler/sites/verdict.h"
 
 #include <inttypes.h>
@@ -127,7 +128,7 @@ static bool missing_judge(const struct judgement *j) {
         return false;
     }
     const bool is_kept = j->is_managed && site->kept && site->findings.served.expires_wall_ms > now_wall_ms;
-    problem_set(j, "SITE_NO_CERTIFICATE", !is_new && !is_kept);
+    problem_set(j, ALARM_SITE_NO_CERTIFICATE, !is_new && !is_kept);
     dns_describe(site, cause, sizeof cause);
     if (is_kept)
         SAY(j->verdict->text, "the masters cannot decrypt the certificate of " NAME ", so only running proxies have it",
@@ -155,10 +156,10 @@ static bool expiry_judge(const struct judgement *j, enum certificate_state state
     char left[32];
     if (j->certificate.state != state) return false;
     if (state == CERTIFICATE_EXPIRED) {
-        problem_set(j, "SITE_CERTIFICATE_EXPIRED", true);
+        problem_set(j, ALARM_SITE_CERTIFICATE_EXPIRED, true);
         SAY(j->verdict->text, "the certificate of " NAME " has expired", j->site->name);
     } else {
-        problem_set(j, "SITE_CERTIFICATE_EXPIRING", false);
+        problem_set(j, ALARM_SITE_CERTIFICATE_EXPIRING, false);
         duration_write(j->certificate.expires_wall_ms - j->circumstances->now_wall_ms, left);
         SAY(j->verdict->text, "the certificate of " NAME " has not been renewed, and expires in %s", j->site->name,
             left);
@@ -175,7 +176,7 @@ static const char *checked_machine(const struct judgement *j) {
 static bool delivery_judge(const struct judgement *j) {
     if (!j->is_managed || !j->certificate.record || j->site->findings.failed_certificates < SITE_FAILED_CHECKS)
         return false;
-    problem_set(j, "SITE_NO_CERTIFICATE", true);
+    problem_set(j, ALARM_SITE_NO_CERTIFICATE, true);
     SAY(j->verdict->text, "the proxy on %.60s does not serve the certificate of " NAME, checked_machine(j),
         j->site->name);
     SAY(j->verdict->next, "check that machine with conclave status, and see conclave logs %s", j->circumstances->proxy);
@@ -189,7 +190,7 @@ static bool chain_judge(const struct judgement *j) {
     if (!j->is_managed || !record || record->source != CERTIFICATE_SUPPLIED || !f->served.lacks_issuer ||
         f->served.expires_wall_ms != record->expires_wall_ms)
         return false;
-    problem_set(j, "SITE_CERTIFICATE_INCOMPLETE", false);
+    problem_set(j, ALARM_SITE_CERTIFICATE_INCOMPLETE, false);
     SAY(j->verdict->text, "the certificate of " NAME " lacks that of its issuer, so many clients reject it",
         j->site->name);
     SAY(j->verdict->next,
@@ -204,7 +205,7 @@ static bool chain_judge(const struct judgement *j) {
 static bool route_judge(const struct judgement *j) {
     const PlannedRoute *route = j->site->defective;
     if (!route) return false;
-    problem_set(j, "SITE_NO_ROUTE", false);
+    problem_set(j, ALARM_SITE_NO_ROUTE, false);
     SAY(j->verdict->text, "%.70s is not served: %.130s", route->url, route->defect);
     SAY(j->verdict->next, "set its entrypoints label to websecure%s",
         route->needs_update ? ", or run conclave proxy up --update" : "");
@@ -214,7 +215,7 @@ static bool route_judge(const struct judgement *j) {
 static bool rejection_judge(const struct judgement *j) {
     const PlannedRoute *route = j->site->rejected;
     if (!route || !j->circumstances->proxy_serves) return false;
-    problem_set(j, "SITE_NO_ROUTE", true);
+    problem_set(j, ALARM_SITE_NO_ROUTE, true);
     SAY(j->verdict->text, "%.70s is not served, because the proxy has rejected router %.30s of %.63s", route->url,
         j->site->rejected_router, route->service);
     SAY(j->verdict->next, SITE_REJECTION_ADVICE, j->circumstances->proxy, route->service);
@@ -227,14 +228,14 @@ static bool response_judge(const struct judgement *j) {
     if (!route || !route->serving || !j->circumstances->proxy_serves || f->failed_requests < SITE_FAILED_CHECKS)
         return false;
     if (f->is_unrouted) {
-        problem_set(j, "SITE_NO_ROUTE", true);
+        problem_set(j, ALARM_SITE_NO_ROUTE, true);
         SAY(j->verdict->text, "%.90s returns 404, because the proxy on %.40s has no valid router for it", route->url,
             checked_machine(j));
         SAY(j->verdict->next, SITE_REJECTION_ADVICE, j->circumstances->proxy, route->service);
         return true;
     }
     /* An application may return 500 for this path alone. */
-    problem_set(j, "SITE_NOT_RESPONDING", f->status != 500);
+    problem_set(j, ALARM_SITE_NOT_RESPONDING, f->status != 500);
     if (f->status)
         SAY(j->verdict->text, "%.120s returns %u through the proxy on %.60s", route->url, f->status,
             checked_machine(j));
@@ -251,7 +252,7 @@ static bool relapse_judge(const struct judgement *j) {
     const struct site_findings *f = &j->site->findings;
     const PlannedRoute *route = j->site->checked;
     if (!route || !route->serving || __builtin_popcount(f->relapses) < RELAPSES_MIN) return false;
-    problem_set(j, "SITE_NOT_RESPONDING", false);
+    problem_set(j, ALARM_SITE_NOT_RESPONDING, false);
     SAY(j->verdict->text, "%.120s returns %u for some requests", route->url, f->relapse_status);
     SAY(j->verdict->next, "look for a failing copy with conclave logs %s, and let its health check detect that",
         route->service);
@@ -269,7 +270,7 @@ static const char *down_service(const struct judgement *j) {
 static bool service_judge(const struct judgement *j) {
     const char *service = down_service(j);
     if (!service) return false;
-    problem_set(j, "SITE_NOT_RESPONDING", true);
+    problem_set(j, ALARM_SITE_NOT_RESPONDING, true);
     j->verdict->alerts = false;
     SAY(j->verdict->text, NAME " is down, because %s has no healthy copy", j->site->name, service);
     SAY(j->verdict->next, "see conclave why %s", service);
@@ -285,7 +286,7 @@ static bool dns_judge(const struct judgement *j) {
     bool has_reached = f->has_reached || (record && record->source == CERTIFICATE_ACME && record->ordered_wall_ms &&
                                           (!record->blind || record->failures));
     if (!has_reached || f->failed_lookups < SITE_FAILED_CHECKS) return false;
-    problem_set(j, "SITE_DNS_CHANGED", false);
+    problem_set(j, ALARM_SITE_DNS_CHANGED, false);
     dns_describe(j->site, j->verdict->text, sizeof j->verdict->text);
     SAY(j->verdict->next, "restore the DNS record, or remove the name from the labels of %s",
         j->site->routes[0]->service);
@@ -298,7 +299,7 @@ static bool silence_judge(const struct judgement *j) {
     const struct site_findings *f = &j->site->findings;
     if (f->dns != SITE_DNS(UNKNOWN) || f->failed_lookups < SITE_FAILED_CHECKS || !j->circumstances->proxy_serves)
         return false;
-    problem_set(j, "SITE_DNS_CHANGED", false);
+    problem_set(j, ALARM_SITE_DNS_CHANGED, false);
     SAY(j->verdict->text, NAME " points to %s, where the proxy no longer answers", j->site->name, f->addresses[0]);
     SAY(j->verdict->next, "check the DNS record, and which hosts have the proxy with conclave proxy status");
     return true;
@@ -307,7 +308,7 @@ static bool silence_judge(const struct judgement *j) {
 static bool address_judge(const struct judgement *j) {
     const struct site_findings *f = &j->site->findings;
     if (f->silent_checks < SITE_FAILED_CHECKS) return false;
-    problem_set(j, "SITE_DNS_CHANGED", false);
+    problem_set(j, ALARM_SITE_DNS_CHANGED, false);
     SAY(j->verdict->text, NAME " also points to %s, where no proxy answers", j->site->name, f->silent);
     SAY(j->verdict->next, "remove that DNS record, or check which hosts have the proxy with conclave proxy status");
     return true;

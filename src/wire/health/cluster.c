@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/alarms.h"
-#include "wire/health/alarm_levels.h"
 #include "wire/failover.h"
 #include "wire/health/master_alarms.h"
 #include "wire/health/master_rows.h"
@@ -126,8 +125,8 @@ static void alarm_since(Conclave__Admin__Status *s, size_t before, int64_t since
 static void item_take(Conclave__Admin__Status *s, struct arena *arena, uint64_t node, const Conclave__Admin__Alarm *a,
                       bool warns) {
     char text[320];
-    if (!strcmp(a->code, "PEER_DISK")) return; /* it is about another master, which raises its own */
-    if (master_alarm_has_code(a->code) || !strcmp(a->code, "MASTER_LINK_BROKEN"))
+    if (!strcmp(a->code, ALARM_PEER_DISK)) return; /* it is about another master, which raises its own */
+    if (master_alarm_has_code(a->code) || !strcmp(a->code, ALARM_MASTER_LINK_BROKEN))
         return; /* masters_alarms adds these */
     (void)snprintf(text, sizeof text, "master %" PRIu64 ": %s", node, a->text);
     Conclave__Admin__Alarm *taken =
@@ -171,7 +170,7 @@ static void alarm_of_down(Conclave__Admin__Status *s, const Conclave__Admin__Mem
     if (!is_refused(m) && is_outside(m)) {
         (void)snprintf(text, sizeof text, "master %" PRIu64 " (%s) is running but was rejected: %s", m->id, peer,
                        m->fault);
-        alarm_add(s, arena, "MASTER_DOWN", text,
+        alarm_add(s, arena, ALARM_MASTER_DOWN, text,
                   "read its log (journalctl -u conclave-master), correct its settings or certificate, and restart it");
         return;
     }
@@ -181,7 +180,7 @@ static void alarm_of_down(Conclave__Admin__Status *s, const Conclave__Admin__Mem
                        "start the master (systemctl start conclave-master); if it is permanently lost, run conclave "
                        "members remove %" PRIu64,
                        m->id);
-        alarm_add(s, arena, "MASTER_DOWN", text,
+        alarm_add(s, arena, ALARM_MASTER_DOWN, text,
                   strcmp(m->role, "voter") ? next : master_fault_advice(MASTER_FAULT_DOWN));
         return;
     }
@@ -193,7 +192,7 @@ static void alarm_of_down(Conclave__Admin__Status *s, const Conclave__Admin__Mem
         "restore its latest data directory; if that is lost, run conclave members remove %" PRIu64
         ", then re-add the host with an empty data directory (conclave join, or conclave members add --peer %s)",
         m->id, peer);
-    alarm_add(s, arena, "MASTER_DOWN", text, next);
+    alarm_add(s, arena, ALARM_MASTER_DOWN, text, next);
 }
 
 /* Adds an alarm for a master that others hear and we do not. A restart helps only if it is the leader. */
@@ -205,13 +204,14 @@ static void alarm_of_silent(Conclave__Admin__Status *s, const struct views *v, c
     (void)snprintf(text, sizeof text, "master %" PRIu64 " (%s) %s, but other masters can reach it", m->id, http,
                    full ? "is at its connection limit" : "is unreachable from this host");
     if (full)
-        alarm_add(s, arena, "CONNECTIONS", text,
+        alarm_add(s, arena, ALARM_CONNECTIONS, text,
                   "find the clients that are holding connections open, or raise the master's open file limit (ulimit "
                   "-Hn, LimitNOFILE=)");
     else if (!strcmp(m->state, "leader"))
-        alarm_add(s, arena, "MASTER_SILENT", text, LEADER_SILENT_ADVICE);
+        alarm_add(s, arena, ALARM_MASTER_SILENT, text, LEADER_SILENT_ADVICE);
     else
-        alarm_add(s, arena, "MASTER_SILENT", text, "check the master's HTTP port and the network path from this host");
+        alarm_add(s, arena, ALARM_MASTER_SILENT, text,
+                  "check the master's HTTP port and the network path from this host");
 }
 
 /* Adds an alarm for a master that answers us, and has another address than the one at which `s` looks for it. */
@@ -224,7 +224,7 @@ static void alarm_of_moved(Conclave__Admin__Status *s, const struct views *v, co
         (void)snprintf(text, sizeof text,
                        "master %" PRIu64 " is configured with address %s, but master %" PRIu64 " expects it at %s",
                        m->id, own->peer, s->node, m->peer);
-        alarm_add(s, arena, "MASTER_MOVED", text,
+        alarm_add(s, arena, ALARM_MASTER_MOVED, text,
                   "list the current addresses of all masters in each master's peers setting, and make sure that they "
                   "can reach each other: see Change master addresses in OPERATING.md");
     }
@@ -240,7 +240,7 @@ static void alarm_of_rival(Conclave__Admin__Status *s, const struct views *v, st
         (void)snprintf(text, sizeof text, "%s is the leader of another %s, which is not shown here",
                        other->leader->http ? other->leader->http : "?",
                        foreign ? "cluster" : "incarnation of this cluster");
-        alarm_add(s, arena, "TWO_CLUSTERS", text, "stop the unwanted masters, or remove them from --master");
+        alarm_add(s, arena, ALARM_TWO_CLUSTERS, text, "stop the unwanted masters, or remove them from --master");
     }
 }
 
@@ -250,13 +250,13 @@ static enum master_fault alarmed_fault(const Conclave__Admin__Status *view) {
         const char *code;
         enum master_fault fault;
     } causes[] = {
-        {"DISK_STALLED", MASTER_FAULT_DISK_STALLED},
-        {"DISK_HARD", MASTER_FAULT_DISK_FULL},
-        {"HOLD", MASTER_FAULT_NOT_VOTING},
-        {"CATCHING_UP", MASTER_FAULT_NOT_VOTING},
-        {"NOT_ADMITTED", MASTER_FAULT_NOT_VOTING},
-        {"HISTORY_REPLACED", MASTER_FAULT_NOT_VOTING},
-        {"DATA_DIRECTORY_GONE", MASTER_FAULT_NO_DIRECTORY},
+        {ALARM_DISK_STALLED, MASTER_FAULT_DISK_STALLED},
+        {ALARM_DISK_HARD, MASTER_FAULT_DISK_FULL},
+        {ALARM_HOLD, MASTER_FAULT_NOT_VOTING},
+        {ALARM_CATCHING_UP, MASTER_FAULT_NOT_VOTING},
+        {ALARM_NOT_ADMITTED, MASTER_FAULT_NOT_VOTING},
+        {ALARM_HISTORY_REPLACED, MASTER_FAULT_NOT_VOTING},
+        {ALARM_DATA_DIRECTORY_GONE, MASTER_FAULT_NO_DIRECTORY},
     };
     for (size_t c = 0; view && c < sizeof causes / sizeof *causes; c++)
         for (size_t k = 0; k < view->n_alarms; k++)
@@ -351,7 +351,7 @@ static void health_judge(Conclave__Admin__Status *s, const struct views *v, stru
     uint32_t missed = s->agents ? s->agents->unreachable - s->agents->maintained : 0;
     if (missed) {
         (void)snprintf(text, sizeof text, "%u %s unreachable", missed, missed == 1 ? "agent is" : "agents are");
-        alarm_add(s, arena, "AGENTS_UNREACHABLE", text,
+        alarm_add(s, arena, ALARM_AGENTS_UNREACHABLE, text,
                   "list the affected agents with conclave agent ls. On each host, start the agent if it is stopped, or "
                   "check its log (journalctl -u conclave-agent) for a changed address or an expired certificate. If a "
                   "host appears again with a new ID, its agent has lost its work directory: restore the directory, or "
@@ -360,7 +360,7 @@ static void health_judge(Conclave__Admin__Status *s, const struct views *v, stru
     }
     if (!led || down > may_die) {
         size_t before = s->n_alarms;
-        alarm_add(s, arena, "NO_QUORUM", "the cluster has no leader with a quorum",
+        alarm_add(s, arena, ALARM_NO_QUORUM, "the cluster has no leader with a quorum",
                   "start a majority of the masters and check the network between them. If too many master disks are "
                   "permanently lost to form a majority, run conclave recover plan on a host with a surviving disk. Use "
                   "recovery as a last resort, because it can lose the latest changes");

@@ -33,13 +33,13 @@ const char *master_fault_advice(enum master_fault fault) {
 }
 
 bool master_alarm_has_code(const char *code) {
-    return !strcmp(code, "MASTER_DOWN") || !strcmp(code, "MASTER_LAGS") || !strcmp(code, "MASTER_STALLED");
+    return !strcmp(code, ALARM_MASTER_DOWN) || !strcmp(code, ALARM_MASTER_LAGS) || !strcmp(code, ALARM_MASTER_STALLED);
 }
 
 void master_alarm_add(const struct master_health *master, const char *address, struct alarms *ret) {
-    const char *code = "MASTER_STALLED";
-    if (master->fault == MASTER_FAULT_DOWN) code = "MASTER_DOWN";
-    if (master->fault == MASTER_FAULT_LAGGING) code = "MASTER_LAGS";
+    const char *code = ALARM_MASTER_STALLED;
+    if (master->fault == MASTER_FAULT_DOWN) code = ALARM_MASTER_DOWN;
+    if (master->fault == MASTER_FAULT_LAGGING) code = ALARM_MASTER_LAGS;
     alarms_add(ret, code, 0, master_fault_advice(master->fault), "master %" PRIu64 " (%.64s) %s", master->id, address,
                master_fault_text(master->fault));
     alarms_last_about(ret, master->id);
@@ -60,7 +60,7 @@ void master_link_alarms_add(const struct masters_health *health, const char *con
             const struct master_health *a = &health->masters[i], *b = &health->masters[k];
             enum master_link_state link = a->links[k];
             if (!a->voter || !b->voter || !a->works || !b->works || link <= MASTER_LINK_WORKS) continue;
-            alarms_add(ret, "MASTER_LINK_BROKEN", 0, master_fault_advice(states[link].advice),
+            alarms_add(ret, ALARM_MASTER_LINK_BROKEN, 0, master_fault_advice(states[link].advice),
                        "the connection between master %" PRIu64 " (%.48s) and master %" PRIu64 " (%.48s) %s", a->id,
                        addresses[i], b->id, addresses[k], states[link].text);
             alarms_last_about(ret, a->id << 32 | b->id);

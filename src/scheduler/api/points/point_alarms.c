@@ -23,8 +23,8 @@ static bool snapshot_is_late(const struct state *state, const struct volume *v, 
 static void failure_alarm(const struct state *state, const struct volume *v, const char *error, struct alarms *ret) {
     char next[sizeof ret->items->next];
     (void)snprintf(next, sizeof next, "%.600s; then run conclave volume snapshot %.255s", error, v->name);
-    alarms_add(ret, "VOLUME_SNAPSHOT_FAILED", 0, next, "the last snapshot of volume %.80s on %.64s has failed", v->name,
-               volume_machine(state, v));
+    alarms_add(ret, ALARM_VOLUME_SNAPSHOT_FAILED, 0, next, "the last snapshot of volume %.80s on %.64s has failed",
+               v->name, volume_machine(state, v));
     alarms_last_about(ret, v->number);
 }
 
@@ -34,7 +34,7 @@ static void volumes_check(const struct state *state, uint64_t wall_ms, struct al
     for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));) {
         if (!volume_current(v)) continue;
         if (v->incomplete && !v->restore_job && alarm_quota_take(&incomplete, v->role)) {
-            alarms_add(ret, "VOLUME_RESTORE_STUCK", 0,
+            alarms_add(ret, ALARM_VOLUME_RESTORE_STUCK, 0,
                        "choose a restore point from conclave volume history, and run conclave volume restore",
                        "volume %.80s cannot be used, because a restore ended while it was replacing the data", v->name);
             alarms_last_about(ret, v->number);
@@ -43,7 +43,7 @@ static void volumes_check(const struct state *state, uint64_t wall_ms, struct al
         const char *error = volume_snapshot_error(state, v);
         if (error && alarm_quota_take(&failed, v->role)) failure_alarm(state, v, error, ret);
         if (!error && snapshot_is_late(state, v, wall_ms) && alarm_quota_take(&late, v->role)) {
-            alarms_add(ret, "VOLUME_SNAPSHOT_LATE", 0, "run conclave volume snapshot, which reports the cause",
+            alarms_add(ret, ALARM_VOLUME_SNAPSHOT_LATE, 0, "run conclave volume snapshot, which reports the cause",
                        "the scheduled snapshot of volume %.80s on %.64s is more than 6 hours late", v->name,
                        volume_machine(state, v));
             alarms_last_about(ret, v->number);
@@ -62,7 +62,7 @@ static void restores_check(const struct state *state, uint64_t wall_ms, struct a
         const struct volume_job_item *item = volume_job_item(state, job, 0);
         (void)snprintf(next, sizeof next, "%.600s; resolve that, or run conclave volume restore %.255s --cancel",
                        job->detail, item->name);
-        alarms_add(ret, "VOLUME_RESTORE_STUCK", 0, next,
+        alarms_add(ret, ALARM_VOLUME_RESTORE_STUCK, 0, next,
                    "the restore of volume %.80s cannot continue, and its services are stopped", item->name);
         alarms_last_about(ret, item->volume);
     }
@@ -78,11 +78,10 @@ static void mirrors_check(const struct state *state, struct alarms *ret) {
         const struct volume *v = point_mirrored_volume(state, state_point(state, m->point));
         if (!v || !bits_add(&reported, v->number) || !alarm_quota_take(&quota, v->role)) continue;
         (void)snprintf(next, sizeof next, "%s; see conclave volume history %.255s", m->error, v->name);
-        alarms_add(ret, "RESTORE_POINT_NOT_MIRRORED", 0, next,
+        alarms_add(ret, ALARM_RESTORE_POINT_NOT_MIRRORED, 0, next,
                    "restore points of volume %.80s cannot be copied to %.64s, so one machine's loss would destroy them",
                    v->name, m->machine);
         alarms_last_about(ret, v->number);
-        alarms_last_only_warns(ret);
     }
     bits_clear(&reported);
 }
@@ -91,14 +90,13 @@ static void evictions_check(const struct state *state, struct alarms *ret) {
     struct alarm_quota quota = {0};
     for (const struct evicted_point *e = NULL; (e = state_evicted_point_next(state, e ? e->number : 0));) {
         if (!evicted_point_is_reported(state, e) || !alarm_quota_take(&quota, e->role)) continue;
-        alarms_add(ret, "RESTORE_POINT_EVICTED", 0,
+        alarms_add(ret, ALARM_RESTORE_POINT_EVICTED, 0,
                    "see what remains with conclave volume history, and add disk space or a machine that can take "
                    "restore points",
                    "%.50s ran out of disk space, and deleted the only copy of restore point " POINT_ID_FORMAT
                    " of volume %.60s in role %.30s",
                    e->machine, e->id, e->name, e->role);
         alarms_last_about(ret, e->number);
-        alarms_last_only_warns(ret);
     }
 }
 

@@ -145,16 +145,16 @@ static void waiting_alarm(const struct state *state, const struct volume *v, str
     static const char next[] = "start the agent on that machine; if the machine is permanently lost or already "
                                "online, review the risks in conclave volume show before running conclave volume choose";
     if (v->unconfirmed)
-        alarms_add(ret, "VOLUME_WAITS", 0, next,
+        alarms_add(ret, ALARM_VOLUME_WAITS, 0, next,
                    "volume %.40s is unavailable until the restored masters receive a report from %.40s%s%.40s", v->name,
                    volume_machine(state, v), uuid_is_set(v->secondary) ? " and " : "",
                    uuid_is_set(v->secondary) ? volume_secondary_machine(state, v) : "");
     else if (uuid_is_set(v->rolled_back))
-        alarms_add(ret, "VOLUME_WAITS", 0, "for recovery options, run conclave volume show",
+        alarms_add(ret, ALARM_VOLUME_WAITS, 0, "for recovery options, run conclave volume show",
                    "the volume %.60s is stopped, because its disk on %.40s was rolled back to an earlier state",
                    v->name, volume_rolled_back_machine(state, v));
     else
-        alarms_add(ret, "VOLUME_WAITS", 0, next,
+        alarms_add(ret, ALARM_VOLUME_WAITS, 0, next,
                    "volume %.60s is waiting for its secondary on %.40s, which may have newer data than %.40s", v->name,
                    volume_secondary_machine(state, v), volume_machine(state, v));
     alarms_last_about(ret, v->number);
@@ -180,7 +180,7 @@ static void one_copy_alarm(const struct state *state, const struct volume *v, st
     else if (uuid_is_set(v->secondary))
         (void)snprintf(cause, sizeof cause, "its secondary on %.40s is %s", volume_secondary_machine(state, v),
                        passes ? "catching up" : "stale");
-    alarms_add(ret, "VOLUME_ONE_COPY", 0,
+    alarms_add(ret, ALARM_VOLUME_ONE_COPY, 0,
                passes ? "keep that machine running; conclave volume ls shows the progress"
                       : "check the status of the secondary with conclave volume show",
                "only %.40s has current data for volume %.60s: %s", volume_machine(state, v), v->name, cause);
@@ -191,11 +191,11 @@ static void one_copy_alarm(const struct state *state, const struct volume *v, st
 static void full_alarm(const struct state *state, const struct volume *v, struct alarms *ret) {
     char size[REPLICA_SIZE_TEXT], why[GROWTH_TEXT_BYTES];
     if (volume_is_growing(v))
-        alarms_add(ret, "VOLUME_FULL", 0, "the volume grows as soon as that is resolved; until then, delete files",
+        alarms_add(ret, ALARM_VOLUME_FULL, 0, "the volume grows as soon as that is resolved; until then, delete files",
                    "volume %.60s is full or nearly full, and has not grown to %s because %s", v->name,
                    replica_size_text(volume_size_wanted(v), size), growth_status_text(state, v, why));
     else
-        alarms_add(ret, "VOLUME_FULL", 0, "increase the volume's x-size, or delete files",
+        alarms_add(ret, ALARM_VOLUME_FULL, 0, "increase the volume's x-size, or delete files",
                    "volume %.60s is full or nearly full", v->name);
     alarms_last_about(ret, v->number);
 }
@@ -211,17 +211,16 @@ void replicated_volume_alarms(const struct state *state, struct alarms *ret) {
             if (alarm_quota_take(&alone[is_initial_sync(state, v)], v->role)) one_copy_alarm(state, v, ret);
         }
         if (*v->trouble && !v->unconfirmed && !v->waits && alarm_quota_take(&faulty, v->role)) {
-            alarms_add(ret, "VOLUME_FAULT", 0, "for details, run conclave volume show",
+            alarms_add(ret, ALARM_VOLUME_FAULT, 0, "for details, run conclave volume show",
                        "volume %.40s reported an error on %.150s", v->name, v->trouble);
             alarms_last_about(ret, v->number);
         }
         if (v->differing && v->secondary_current && alarm_quota_take(&differing, v->role)) {
-            alarms_add(ret, "VOLUME_DIFFERS", 0,
+            alarms_add(ret, ALARM_VOLUME_DIFFERS, 0,
                        "check the data and back up the volume, then overwrite the secondary's blocks with conclave "
                        "volume verify --repair",
                        "the two replicas of volume %.60s differ, and either may be corrupt", v->name);
             alarms_last_about(ret, v->number);
-            alarms_last_only_warns(ret);
         }
         if (volume_is_nearly_full(v) && alarm_quota_take(&full, v->role)) full_alarm(state, v, ret);
     }

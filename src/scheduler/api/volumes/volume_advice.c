@@ -338,7 +338,7 @@ static void not_kept_alarm(const struct state *state, struct alarms *ret) {
             (void)snprintf(names + len, sizeof names - len, "%s%s", named++ ? ", " : "", s->name);
     }
     if (count == 0) return;
-    alarms_add(ret, "VOLUME_NOT_KEPT", 0,
+    alarms_add(ret, ALARM_VOLUME_NOT_KEPT, 0,
                "upgrade all masters and agents, then raise the feature level; see conclave upgrade check",
                "at feature level 1, services are not pinned to their volumes, so %s%s may start without data", names,
                count > named ? " and others" : "");
@@ -369,7 +369,7 @@ static void split_alarms(const struct state *state, struct alarms *ret) {
                 if (listed[k] == v) v = NULL;
             if (!v) continue;
             listed[count++] = v;
-            alarms_add(ret, "VOLUME_SPLIT", 0,
+            alarms_add(ret, ALARM_VOLUME_SPLIT, 0,
                        "list the directories with conclave volume show, then select one with conclave volume choose or "
                        "delete one with conclave volume rm",
                        "volume %.40s of %.30s exists on both %.30s and %.30s, and their data may have diverged",
@@ -386,14 +386,15 @@ static void held_alarms(const struct state *state, struct alarms *ret) {
         if (!v->holders) continue;
         const struct agent *agent = volume_agent(state, v);
         if (volume_broken(v) && alarm_quota_take(&broken, v->role)) {
-            alarms_add(ret, "VOLUME_BROKEN", 0, "for recovery steps, run conclave volume show",
+            alarms_add(ret, ALARM_VOLUME_BROKEN, 0, "for recovery steps, run conclave volume show",
                        "the directory for volume %.60s on %.60s %s, so copies that use it cannot start", v->name,
                        volume_machine(state, v), v->found == FOUND(MISSING) ? "is missing" : "was replaced");
             alarms_last_about(ret, v->number);
         }
         bool too_old = agent && agent->status == AGENT_ACTIVE && agent_too_old_for_volumes(state, agent);
         if (too_old && alarm_quota_take(&old, v->role))
-            alarms_add(ret, "VOLUME_AGENT_TOO_OLD", 0, "upgrade the agent; its tasks keep running during the upgrade",
+            alarms_add(ret, ALARM_VOLUME_AGENT_TOO_OLD, 0,
+                       "upgrade the agent; its tasks keep running during the upgrade",
                        "agent %.50s (%.30s) is too old to manage volume %.50s, so new copies cannot start",
                        agent->hostname, agent->version, v->name);
     }

@@ -29,9 +29,9 @@ static void cluster_state_check(const struct state *state, uint64_t wall_ms, str
     const char *error = repository ? repository->error : "";
     char next[ADVICE_BYTES];
     if (*error)
-        alarms_add(ret, "BACKUP_FAILED", 0, advice(error, next), "the last backup of the cluster state has failed");
+        alarms_add(ret, ALARM_BACKUP_FAILED, 0, advice(error, next), "the last backup of the cluster state has failed");
     if (cluster_backup_is_late(state, wall_ms))
-        alarms_add(ret, "BACKUP_LATE", 0, advice(error, next),
+        alarms_add(ret, ALARM_BACKUP_LATE, 0, advice(error, next),
                    "the hourly backup of the cluster state is more than an hour late");
 }
 
@@ -40,7 +40,7 @@ static void repositories_check(const struct state *state, struct alarms *ret) {
     char next[ADVICE_BYTES];
     for (const struct backup_repository *r = NULL; (r = backup_repository_after(state, r));) {
         if (!*r->maintenance_error || !alarm_quota_take(&quota, r->role)) continue;
-        alarms_add(ret, "BACKUP_CHECK_FAILED", 0, advice(r->maintenance_error, next),
+        alarms_add(ret, ALARM_BACKUP_CHECK_FAILED, 0, advice(r->maintenance_error, next),
                    "pruning or checking the backups of %s%.80s has failed", *r->role ? "role " : "the cluster state",
                    r->role);
         alarms_last_about(ret, r->number);
@@ -51,7 +51,7 @@ static void damage_check(const struct state *state, struct alarms *ret) {
     struct alarm_quota quota = {0};
     for (const struct backup_repository *r = NULL; (r = backup_repository_after(state, r));) {
         if (!r->damaged || !alarm_quota_take(&quota, r->role)) continue;
-        alarms_add(ret, "BACKUP_DAMAGED", 0,
+        alarms_add(ret, ALARM_BACKUP_DAMAGED, 0,
                    "check the storage, and run conclave backup run; when that succeeds, run conclave backup setup to "
                    "clear this alarm",
                    "the target has lost or damaged backups of role %.80s", r->role);
@@ -68,12 +68,12 @@ static void volumes_check(const struct state *state, uint64_t wall_ms, struct al
         volume_backup_status(state, v, wall_ms, &status);
         if (!status.is_protected) continue;
         if (*v->backup_error && alarm_quota_take(&failed, v->role)) {
-            alarms_add(ret, "VOLUME_BACKUP_FAILED", 0, advice(v->backup_error, next),
+            alarms_add(ret, ALARM_VOLUME_BACKUP_FAILED, 0, advice(v->backup_error, next),
                        "the last backup of volume %.80s on %.64s has failed", v->name, volume_machine(state, v));
             alarms_last_about(ret, v->number);
         }
         if (status.is_late && alarm_quota_take(&late, v->role)) {
-            alarms_add(ret, "VOLUME_BACKUP_LATE", 0, advice(status.error, next),
+            alarms_add(ret, ALARM_VOLUME_BACKUP_LATE, 0, advice(status.error, next),
                        "the backup of volume %.80s on %.64s is more than one period late", v->name,
                        volume_machine(state, v));
             alarms_last_about(ret, v->number);
@@ -87,7 +87,7 @@ static void images_check(const struct state *state, struct alarms *ret) {
     for (const struct image *image = NULL; (image = state_image_next(state, image ? image->number : 0));) {
         if (!*image->backup_error || !image_needs_backup(state, image)) continue;
         if (!alarm_quota_take(&quota, image->role)) continue;
-        alarms_add(ret, "IMAGE_BACKUP_FAILED", 0, advice(image->backup_error, next),
+        alarms_add(ret, ALARM_IMAGE_BACKUP_FAILED, 0, advice(image->backup_error, next),
                    "the backup of image %.160s has failed", image->name);
         alarms_last_about(ret, image->number);
     }
@@ -101,9 +101,9 @@ static void tests_check(const struct state *state, struct alarms *ret) {
         /* The error is a user's text, which must not read as the cluster's own advice. */
         (void)snprintf(next, sizeof next, "repeat the test after a fix; its user reported: %.*s", BACKUP_ERROR_MAX,
                        test.error);
-        alarms_add(ret, "BACKUP_TEST_FAILED", 0, next, "the last restore test of stack %.80s has failed", test.stack);
+        alarms_add(ret, ALARM_BACKUP_TEST_FAILED, 0, next, "the last restore test of stack %.80s has failed",
+                   test.stack);
         alarms_last_about(ret, test.record);
-        alarms_last_only_warns(ret); /* Any role can report a test, which must not degrade the cluster. */
     }
 }
 
@@ -112,7 +112,7 @@ void backup_alarms(const struct state *state, uint64_t wall_ms, struct alarms *r
     if (!target || state_is_rehearsal(state)) return;
     const char *suspension = backups_suspension(state);
     if (suspension) {
-        alarms_add(ret, "BACKUP_SUSPENDED", 0, suspension, "the cluster is not writing backups");
+        alarms_add(ret, ALARM_BACKUP_SUSPENDED, 0, suspension, "the cluster is not writing backups");
         return;
     }
     cluster_state_check(state, wall_ms, ret);
@@ -145,12 +145,11 @@ static void holds_check(const struct state *state, backup_role_filter *is_wanted
                        "if it has lost data, run conclave volume restore %.200s --from " POINT_ID_FORMAT
                        "%.200s; otherwise, run conclave backup unpin %.200s " POINT_ID_FORMAT "%.200s",
                        p->name, p->id, role, p->name, p->id, role);
-        alarms_add(ret, "VOLUME_SHRANK", 0, next,
+        alarms_add(ret, ALARM_VOLUME_SHRANK, 0, next,
                    "volume %.80s has shrunk from %" PRIu64 " to %" PRIu64 " KB, so its backup " POINT_ID_FORMAT
                    " is held",
                    p->name, p->bytes >> 10, volume_backup(state, volume)->bytes >> 10, p->id);
         alarms_last_about(ret, volume->number);
-        alarms_last_only_warns(ret);
     }
 }
 
@@ -165,10 +164,9 @@ static void uploads_check(const struct state *state, backup_role_filter *is_want
                        "the role's other backups wait for it; move that file to a volume with x-backup: false, and run "
                        "conclave backup cancel %.200s%.200s",
                        volume->name, role);
-        alarms_add(ret, "VOLUME_BACKUP_SLOW", 0, next, "the upload of volume %.50s is slow: %.140s", volume->name,
+        alarms_add(ret, ALARM_VOLUME_BACKUP_SLOW, 0, next, "the upload of volume %.50s is slow: %.140s", volume->name,
                    r->slowness);
         alarms_last_about(ret, volume->number);
-        alarms_last_only_warns(ret);
     }
 }
 
@@ -196,12 +194,11 @@ void backup_space_warnings(const struct state *state, snapshot_space_fn *space_o
         if (space / 3 >= v->bytes || *v->snapshot_error) continue; /* A failure has its own alarm. */
         const uint64_t growth = expected_growth(state, v) * (volume_replicated(v) ? 1 : 2);
         if (v->bytes + growth <= space || !alarm_quota_take(&quota, v->role)) continue;
-        alarms_add(ret, "VOLUME_BACKUP_SPACE", 0,
+        alarms_add(ret, ALARM_VOLUME_BACKUP_SPACE, 0,
                    "free disk space or enlarge the disk, or move the volume with conclave volume move",
                    "backups of volume %.60s may soon fail: their temporary copy needs %" PRIu64
                    " MB, and %.40s has %" PRIu64 " MB for it",
                    v->name, v->bytes >> 20, volume_machine(state, v), space >> 20);
         alarms_last_about(ret, v->number);
-        alarms_last_only_warns(ret);
     }
 }
