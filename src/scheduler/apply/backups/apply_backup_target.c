@@ -6,6 +6,7 @@
 
 #include "scheduler/apply/backups/apply_backup_holds.h"
 #include "scheduler/state/backups/backup_change.h"
+#include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/backups/cache_volumes.h"
 #include "scheduler/state/backups/earlier_backups.h"
@@ -72,7 +73,10 @@ enum outcome_code backup_target_store(struct apply *a, const Conclave__Log__Back
     if (!state_backup_target(state)) (void)record_put(state, RECORD_BACKUP_TARGET, ++state->backup_target_last);
     struct backup_target *target = backup_target_change(state);
     struct backup_repository *cluster = backup_repository_use(a, CLUSTER_REPOSITORY);
+    const uint64_t old_hold_ms = backup_hold_ms(target);
     settings_store(a, target, c);
+    if (!replaces && backup_hold_ms(target) > old_hold_ms)
+        earlier_backups_extend(state, backup_hold_ms(target) - old_hold_ms);
     const bool takes_over = c->incarnation > backups_incarnation(state);
     if (state_config(state)->level >= BACKUP_HOLDS_LEVEL && (takes_over || ((!old || replaces) && !c->created)))
         target->adopts_pins = true;

@@ -114,7 +114,10 @@ void key_rotation_plan(const struct master_parts *parts, struct arena *arena, Ro
                               "of removed volumes%s; conclave backup ls shows how to open them",
                               kept ? builder_text(arena, " and %zu that are pinned or held", kept) : ""));
     const struct backup_gaps gaps = backup_gaps_find(parts, arena);
-    if (gaps.text) FIELD_APPEND(arena, ret, notes, builder_text(arena, "it halts before the switch if %s", gaps.text));
+    if (gaps.text)
+        FIELD_APPEND(
+            arena, ret, notes,
+            builder_text(arena, "when this was planned, %s; that halts the rotation before the switch", gaps.text));
     if (kept)
         *ret_question = builder_text(
             arena,

@@ -37,6 +37,14 @@ static const char *outcome_text(const RollPlan *plan, uint8_t marks) {
     return plan->request->command ? "ran the command, and rebooted" : "rebooted";
 }
 
+static const char *pending_text(const RollPlan *plan, uint8_t marks) {
+    if (!(marks & MARK_BEGUN)) return work_text(plan);
+    if (roll_is_upgrade(plan)) return "the installation was begun, but has not succeeded";
+    if (marks & MARK_RAN) return "ran the command, but has not completed its reboot";
+    return plan->request->command ? "the command was begun, but has not succeeded; check this host"
+                                  : "the reboot was begun, but has not completed";
+}
+
 static bool is_in_wave(const struct op_view *view, size_t index) {
     const RollProgress *p = view->progress;
     for (size_t i = 0; view->op && view->op->hold != HOLD_NONE && i < p->n_wave; i++)
@@ -57,7 +65,7 @@ static void hosts_describe(const struct op_view *view, OpReport *ret) {
         else if (marks & MARK_DONE)
             op_report_step(view, ret, name, marks & MARK_SKIPPED ? "skipped" : "done", outcome_text(plan, marks));
         else
-            op_report_step(view, ret, name, "pending", work_text(plan));
+            op_report_step(view, ret, name, "pending", pending_text(plan, marks));
     }
     if (plan->n_hosts > ROWS_MAX)
         FIELD_APPEND(view->arena, ret, notes,

@@ -70,7 +70,7 @@ struct work_state hosts_check(struct roll *r) {
         const struct host_reply *reply = host_ask(r->run->parts->hosts, host, &order);
         reply_count(r, roll_host_name(r->state, host), reply, &state);
         if (reply->state == HOST_STATE(SUCCEEDED))
-            r->marks[i] = (r->marks[i] & MARK_RAN) | check_marks(r, host, reply);
+            r->marks[i] = (r->marks[i] & (MARK_RAN | MARK_BEGUN)) | check_marks(r, host, reply);
         else
             places--;
     }

@@ -48,6 +48,8 @@ static void phase_set(struct roll *r, Conclave__Roll__Progress__Phase phase, enu
     FIELD_SET(r->progress, phase, phase);
     r->run->hosts.hold = hold;
     if (hold == HOLD_NONE) r->progress->n_watched = 0;
+    for (size_t i = 0; (phase == ROLL_PHASE(RUN) || phase == ROLL_PHASE(REBOOT)) && i < r->progress->n_wave; i++)
+        r->marks[r->progress->wave[i]] |= MARK_BEGUN;
     memory_of(r)->healthy_since_ms = 0;
 }
 

@@ -34,6 +34,7 @@ enum host_mark { /* the log stores these */
                  MARK_RAN = 4,      /* the command has succeeded, so it is not repeated */
                  MARK_REBOOTS = 8,  /* it is to be rebooted; with MARK_DONE, it was */
                  MARK_CHECKED = 16, /* since the start or the last halt */
+                 MARK_BEGUN = 32,   /* a step may have changed it */
 };
 
 struct roll { /* one tick's view of the running roll or upgrade */

@@ -105,6 +105,14 @@ void earlier_backups_add(struct state *state, const char *generation, struct ear
     earlier->append_only = survey.append_only;
 }
 
+void earlier_backups_extend(struct state *state, uint64_t ms) {
+    struct earlier_backups *earlier;
+    for (uint64_t number = 0; (earlier = slab_next(&state->earlier_backups, number, &number)); number++) {
+        tally_touch(state, RECORD_EARLIER_BACKUPS, number);
+        earlier->expires_ms = time_add(earlier->expires_ms, ms);
+    }
+}
+
 void earlier_backups_forget(struct state *state, const char *generation) {
     const struct earlier_backups *earlier;
     for (uint64_t number = 0; (earlier = slab_next(&state->earlier_backups, number, &number)); number++)

@@ -31,6 +31,8 @@ const char *earlier_backups_obstacle(const struct state *state, const struct ear
  * `contents`. */
 struct earlier_backups earlier_backups_survey(const struct state *state, uint64_t wall_ms);
 void earlier_backups_add(struct state *state, const char *generation, struct earlier_backups survey);
+/* Keeps all of them longer by this time. */
+void earlier_backups_extend(struct state *state, uint64_t ms);
 /* Drops the record of this generation, or all records if it is NULL. Nothing is deleted at the target. */
 void earlier_backups_forget(struct state *state, const char *generation);
 
