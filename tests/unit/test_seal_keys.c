@@ -109,11 +109,11 @@ static void both_keys_change_together_and_a_running_backup_keeps_the_old_one(voi
     assert_non_null(earlier_backups_obstacle(w.state, earlier, earlier->expires_ms));
     const uint64_t expires_ms = earlier->expires_ms, hold_ms = backup_hold_ms(state_backup_target(w.state));
     Conclave__Backup__Retention longer = CONCLAVE__BACKUP__RETENTION__INIT;
-    longer.has_daily = true;
-    longer.daily = 1000;
+    longer.has_monthly = true;
+    longer.monthly = 100;
     target.retention = &longer;
     assert_int_equal(world_apply(&w, make_packed(COMMAND_OF(backup_target_set, &target)->message)), OUTCOME_OK);
-    assert_int_equal(earlier->expires_ms, expires_ms - hold_ms + UINT64_C(1000) * 24 * 3600 * 1000);
+    assert_int_equal(earlier->expires_ms, expires_ms - hold_ms + UINT64_C(100) * 31 * 24 * 3600 * 1000);
     /* A cluster that returns to the old recovery key must not delete its repositories. */
     ASSERT_OK(backup_target_set, .url = (char *)"/a", .key_id = new_id, .sealed = new_value);
     assert_null(earlier_backups_after(w.state, NULL));
