@@ -23,6 +23,7 @@
 #include "cli/mesos/commands.h"
 #include "cli/service/commands.h"
 #include "cli/slurm_commands/commands.h"
+#include "cli/slurm_step/slurmstepd.h"
 #include "cli/term/usage.h"
 #include "wire/host_step/runner.h"
 #include "scheduler/backups/state_worker.h"
@@ -286,6 +287,7 @@ static int leading_context_read(int argc, char **argv) {
 int command_main(int argc, char **argv) {
     if (argc > 0 && mesos_program_is(argv[0])) return output_end(mesos_program_main(argc, argv));
     if (argc > 0 && slurm_program_is(argv[0])) return output_end(slurm_program_main(argc, argv));
+    if (argc > 0 && slurmstepd_is(argv[0])) return output_end(slurmstepd_main(argc, argv));
     int skipped = leading_context_read(argc, argv);
     argc -= skipped;
     argv += skipped;

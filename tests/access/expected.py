@@ -35,6 +35,7 @@ JOBS = ("job", "submitting job", "other role's job")
 JOB_RULES = r"""
 #      target                     job  submitting  other role
 GET    (whoami|status|agents)$    ok   ok          ok
+GET    agents/fit                 403  ok          403
 GET    batches/1(/why)?$          404  sees        404
 GET    batches/1/                 404  ok          404
 GET    batches($|\?)              ok   sees        ok
@@ -97,6 +98,7 @@ owner        200 POST   services/victim-web/one-off?dry_run=1 {"id": "0000abcd"}
 owner        200 POST   services/victim-web/one-off?dry_run=1 {"id": "0000abcd", "definition": "command: id\\nuser: $user", "detached": true}
 inside       200 POST   services/victim-web/pull?dry_run=1 {"image": "app", "user": "$user", "x-stack": "victim", "x-stack-service": "web"}
 own-list     200 GET    batches,batches?name=victim-batch
+principal    200 GET    agents/fit?role=private&cpus=1
 own-by-name  200 GET    batches/1,batches/1/why
 own-figures  200 GET    batches/1/tasks,batches/1/tasks/1
 own-file     200 POST   batches/1/release,batches/1/cancel

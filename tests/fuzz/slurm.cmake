@@ -1,2 +1,3 @@
 conclave_fuzzer(fuzz_sbatch SOURCES fuzz_sbatch.c LIBS conclave_cli_slurm)
 conclave_fuzzer(fuzz_slurm_commands SOURCES fuzz_slurm_commands.c LIBS conclave_cli_slurm_commands)
+conclave_fuzzer(fuzz_srun SOURCES fuzz_srun.c LIBS conclave_cli_slurm_step)

@@ -3,6 +3,7 @@
 
 #include "scheduler/state/batches/identity.h"
 #include "scheduler/state/command.h"
+#include "scheduler/state/quota.h"
 
 #define ONE_OF(list) ((char *)(list)[below(draw, sizeof(list) / sizeof *(list))])
 
@@ -45,6 +46,10 @@ struct made role_random(struct draw *draw, const struct state *state) {
         terms_draw(draw, &terms[i]);
     if (state_config(state)->level >= JOB_IDENTITY_LEVEL && count == 2)
         terms[0].identity = (char *)job_identity_name(terms[0].weight_milli ? JOB_IDENTITY_SUBMIT : JOB_IDENTITY_UNSET);
+    if (state_config(state)->level >= MULTI_NODE_LEVEL && count == 3) {
+        terms[0].has_multi_node = true;
+        terms[0].multi_node = terms[0].weight_milli != 0;
+    }
     bool force = below(draw, 2);
     return make_packed(COMMAND(role_set, .n_roles = count, .roles = list, .has_force = force, .force = force)->message);
 }

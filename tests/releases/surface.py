@@ -57,7 +57,8 @@ files/browse?task=stays files/download?task=stays&path=stdout stats?task=stays c
 events?follow=0 hash read snapshots snapshot?index=x archive log?from=1&count=5
 /ping /v2/info /v2/leader /v2/deployments /v2/queue /v2/pods /v2/tasks /v2/groups /v2/apps/team/app /v2/apps/team/app/tasks
 /v2/apps/team/app/versions /weights /quota /maintenance/status stacks traefik volumes secrets secrets/shop_motd reservations roles
-roles?role=team demand maintenance services/shop-till batches batches/1 batches/1/tasks batches/1/tasks/2 batches/2/why"""
+roles?role=team demand maintenance services/shop-till batches batches/1 batches/1/tasks batches/1/tasks/2 batches/2/why
+agents/fit?role=team&cpus=1&mem=100&gpus=0"""
 AGENT_ROUTES = """/health /ready /version /flags /metrics /metrics/snapshot /state /slave(1)/state /containers /monitor/statistics
 /monitor/container /files/read /files/browse /files/download /files/debug"""
 # METHOD TARGET BODY: each changes nothing, or names something that is not there.

@@ -246,6 +246,45 @@ static void a_variable_is_required_if_it_is_read_without_a_default_or_a_test(voi
         if (slurm_script_requires(optional[i], "X")) fail_msg("required: %s", optional[i]);
 }
 
+/* Three machines with 8 CPUs, 16 GB and 2 GPUs each. `ctx` is not NULL if the role has --multi-node on. */
+static struct slurm_fit three_machines(void *ctx, struct slurm_size size) {
+    const bool fits = size.processors <= 8 && size.megabytes <= 16384 && size.devices <= 2;
+    return (struct slurm_fit){ctx != NULL, 3, fits ? 3 : 0};
+}
+
+static void a_job_spans_machines_by_its_role_or_its_size(void **unused) {
+    (void)unused;
+    static const char *const off[][2] = {
+        {"-N 2 -c 4", "!--gang"},
+        {"-N 2 -c 4", "run conclave role set 'lab' --multi-node on"},
+        {"-N 2 -c 5", "|--cpus=5|--mem=5120|--gang=2|--max-per-machine=1|--env=SLURM_WRAP_SPAN=1(x2)|"},
+        {"-N 2 --mem=9G", "|--mem=9216|--gang=2|"},
+        {"-N 3 --gres=gpu:2", "|--gpus=2|--gang=3|"},
+        {"-n 8", "!--gang"},
+        {"-n 17", "|--gang=3|--max-per-machine=1|--env=SLURM_WRAP_SPAN=6(x2),5|"},
+        {"-n 25", "!--gang"},
+        {"-N 1 -n 9", "!--gang"},
+        {"-n 12 --ntasks-per-node=4", "|--gang=3|"}};
+    static const char *const on[][2] = {{"-N 2", "|--gang=2|"},
+                                        {"-N 2", "!NTASKS"},
+                                        {"-N 2 -n 1", "!--gang"},
+                                        {"-N 3 -n 2", "|--gang=2|"},
+                                        {"-n 4", "!--gang"},
+                                        {"-N 2 -a 1-3", "an array cannot span machines"},
+                                        {"-N 2 -d aftercorr:7", "!--gang"},
+                                        {"-N 2 -w a", "!--constraint"},
+                                        {"-N 2\nsrun -w a -x b true", "!not supported"}};
+    struct slurm_given given = {.role = "lab", .fit = three_machines};
+    for (size_t i = 0; i < sizeof off / sizeof *off; i++)
+        gives(off[i][0], given, off[i][1]);
+    given.ctx = &given;
+    for (size_t i = 0; i < sizeof on / sizeof *on; i++)
+        gives(on[i][0], given, on[i][1]);
+    given.image = true;
+    gives("-N 2", given, "!--gang");
+    gives("-N 2 -c 8", given, "its image must contain the conclave program");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(options_are_found_in_every_spelling),
@@ -255,6 +294,7 @@ int main(void) {
         cmocka_unit_test(a_wrong_value_is_refused_with_its_line),
         cmocka_unit_test(the_command_line_also_changes_what_follows_from_a_line),
         cmocka_unit_test(a_variable_is_required_if_it_is_read_without_a_default_or_a_test),
+        cmocka_unit_test(a_job_spans_machines_by_its_role_or_its_size),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

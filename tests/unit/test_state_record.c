@@ -287,7 +287,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     volume_fields_set((struct volume *)(uintptr_t)state_volume_next(w.state, 0));
     struct role *role = role_get(w.state, state_role_next(w.state, 0)->number);
     role->weight_milli = role->max_services = role->max_copies = role->max_volumes = role->max_image_mb = 1;
-    role->cpu_binding = true;
+    role->cpu_binding = role->multi_node = true;
     role->identity = JOB_IDENTITY_JOB;
     ((struct principal *)record_put(w.state, RECORD_PRINCIPAL, ++w.state->principal_last))->batches_revoked = 1;
     text_set(&role->guarantee, "cpus:1");

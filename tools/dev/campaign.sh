@@ -5,6 +5,7 @@ source "$CONCLAVE_TOP/tools/dev/lib.sh"
 
 python=(/usr/bin/python3 -B) program=conclave${CONCLAVE_MUTANT:+_mutant} arguments=("${@:2}")
 case ${1:-} in
+multi-node) exec bash tools/dev/multi_node.sh "${@:2}" ;;
 product | against | sites) script=$1/main.py ;;
 patch-day) script=patch_day/main.py ;;
 product-mutants) script=product/mutants.py program=conclave_mutant ;;

@@ -64,6 +64,7 @@ Fault injection and fuzzing:
   ./dev campaign snapshots    check snapshots of databases under writes, on ext4 and XFS (resumable; see --help)
   ./dev campaign patch-day    reboot, upgrade and rotate keys under traffic: roll upgrade cert key (see --help)
   ./dev campaign sites PART   judge the proxy on every host from outside: renewals power changes scale upload
+  ./dev campaign multi-node   run Slurm jobs on two machines: srun (compared with Slurm) faults programs
   ./dev campaign convert      convert clusters created by release 5b80e55 and compare every record
   ./dev fuzz [SECONDS]        build the fuzz targets and run each for SECONDS (default: 60)
   ./dev calls [ARG...]        send 1,000,000 generated calls to a cluster under ASan and UBSan (resumable)

@@ -7,8 +7,11 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/hex.h"
+#include "base/rng.h"
 #include "cli/client/options.h"
 #include "cli/slurm/export.h"
+#include "cli/slurm/job.h"
 #include "cli/slurm/unmet.h"
 #include "cli/term/plain.h"
 #include "wire/secrets/environment.h"
@@ -45,6 +48,21 @@ int environment_export(struct compose_batch *batch, const char *list, struct are
     buf_done(&made);
     buf_done(&notes);
     return rc;
+}
+
+void environment_key_add(struct compose_batch *batch, struct arena *arena) {
+    ProtobufCBinaryData *all = &batch->environment;
+    uint8_t key[2][16];
+    char halves[2][33], entry[sizeof SLURM_KEY_VARIABLE + sizeof halves];
+    random_bytes(key, sizeof key);
+    hex16_text(key[0], halves[0]);
+    hex16_text(key[1], halves[1]);
+    const size_t len = (size_t)snprintf(entry, sizeof entry, SLURM_KEY_VARIABLE "=%s%s", halves[0], halves[1]) + 1;
+    uint8_t *data = arena_alloc(arena, all->len + len);
+    CHECK(data);
+    if (all->len) memcpy(data, all->data, all->len);
+    memcpy(data + all->len, entry, len);
+    *all = (ProtobufCBinaryData){all->len + len, data};
 }
 
 static bool batch_gets(const void *ctx, const char *name) {

@@ -10,5 +10,7 @@ bool environment_has_functions(void);
 int environment_export(struct compose_batch *batch, const char *list, struct arena *arena, struct err *err);
 /* For the batch of a script for Slurm: names on stderr what that uses and will not get. `list` may be NULL. */
 void environment_unmet_report(const struct compose_batch *batch, const char *script, const char *list);
+/* Adds a new random key, with which the members of a multi-node job authenticate each other. */
+void environment_key_add(struct compose_batch *batch, struct arena *arena);
 
 #endif

@@ -39,6 +39,7 @@ struct run {
     const char *array, *lines_path, *time, *priority, *export;
     const char *identity;
     struct slurm_script slurm;
+    struct err fit_error;
     uint64_t gang, retries, max_running;
     struct flag_list secrets, after[AFTER(SAME_INDEX) + 1]; /* the second by their condition */
     /* what is made of these */
@@ -106,6 +107,22 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
     return true;
 }
 
+/* Masters below feature level 6 reject the question, and run every job on one machine. Any other error fails the
+ * submission, because the job's layout must not depend on an outage. */
+static struct slurm_fit fit_ask(void *ctx, struct slurm_size size) {
+    struct run *r = ctx;
+    const Conclave__BatchApi__Fit *fit = NULL;
+    if (r->fit_error.code) return (struct slurm_fit){0};
+    int rc = batch_call(&r->client,
+                        API(count_fitting_agents, &fit, .role = service_flags_last(&r->flags, "role"),
+                            .processors = size.processors, .megabytes = size.megabytes, .devices = size.devices));
+    if (rc == 0) return (struct slurm_fit){fit->multi_node, fit->machines, fit->fitting};
+    const bool too_old =
+        rc == ERR_LEVEL || rc == ERR_NOT_FOUND || rc == ERR_PARSE || r->client.err.cause == ERR_CAUSE_LEVEL_TOO_LOW;
+    if (!too_old) r->fit_error = r->client.err;
+    return (struct slurm_fit){0};
+}
+
 /* If the command is a script for Slurm, this reads the command line again, behind the flags that the script has. */
 static bool script_read(struct run *r, const struct slurm_submission *submission, bool unsealed, int argc, char **argv,
                         int *ret_exit) {
@@ -115,6 +132,7 @@ static bool script_read(struct run *r, const struct slurm_submission *submission
                                       .array = r->array,
                                       .processors = resources_asked_processors(&f->resources),
                                       .time = r->time,
+                                      .role = service_flags_last(f, "role"),
                                       .gang = r->gang,
                                       .lines = r->lines_path,
                                       .memory = resources_asked_memory(&f->resources),
@@ -129,10 +147,17 @@ static bool script_read(struct run *r, const struct slurm_submission *submission
                                       .export = r->export,
                                       .functions = environment_has_functions(),
                                       .unsealed = unsealed,
-                                      .submission = submission};
+                                      .submission = submission,
+                                      .after_index = r->after[AFTER(SAME_INDEX)].count > 0,
+                                      .fit = fit_ask,
+                                      .ctx = r};
     struct slurm_command line = {.argc = argc, .argv = argv};
     arena_init(&words, SCRIPT_WORDS_BYTES);
     int rc = slurm_command_rewrite(&line, argc - (int)f->word_count, &given, &words, &r->client.err);
+    if (rc == 0 && r->fit_error.code) {
+        r->client.err = r->fit_error;
+        rc = r->fit_error.code;
+    }
     if (rc == 0 && line.argv == argv) return true;
     *ret_exit = batch_client_end(&r->client, rc);
     memset(r, 0, sizeof *r);
@@ -218,6 +243,7 @@ static int terms_make(struct run *r, struct arena *arena, struct err *err) {
     if (compose_batch_finish(&r->batch, arena, err) || batch_terms_read(terms, &policy, err)) return ERR_INVALID;
     policy_done(&policy);
     if (r->export && environment_export(&r->batch, r->export, arena, err)) return ERR_INVALID;
+    if (r->slurm.multi_node) environment_key_add(&r->batch, arena);
     if (r->slurm.text) environment_unmet_report(&r->batch, r->slurm.text, r->export);
     if (r->array && !r->array[strspn(r->array, "0123456789")] && terms->array[0]->first > 1)
         fprintf(stderr, "conclave: note: --array %s runs only one task; did you mean --array 1-%s?\n", r->array,

@@ -56,11 +56,12 @@ static int weight_check(const char *text, Conclave__Roles__Terms *ret, struct er
     return err_set(err, ERR_INVALID, "--weight: invalid value '%.40s': must be between 0.001 and 1000000", text);
 }
 
-static int cpu_binding_check(const char *text, Conclave__Roles__Terms *ret, struct err *err) {
-    ret->has_cpu_binding = text != NULL;
-    ret->cpu_binding = text && !strcmp(text, "on");
-    if (!text || ret->cpu_binding || !strcmp(text, "off")) return 0;
-    return err_set(err, ERR_INVALID, "--cpu-binding: invalid value '%.40s': must be on or off", text);
+static int switch_check(const char *flag, const char *text, protobuf_c_boolean *ret_has, protobuf_c_boolean *ret,
+                        struct err *err) {
+    *ret_has = text != NULL;
+    *ret = text && !strcmp(text, "on");
+    if (!text || *ret || !strcmp(text, "off")) return 0;
+    return err_set(err, ERR_INVALID, "--%s: invalid value '%.40s': must be on or off", flag, text);
 }
 
 static int identity_check(const char *text, Conclave__Roles__Terms *ret, struct err *err) {
@@ -115,6 +116,10 @@ static int terms_send(const struct options *o, Conclave__Roles__Terms *terms, bo
         terms->identity = NULL;
         rc = terms_post(o, terms, force, &err);
     }
+    if (rc == ERR_INVALID && terms->has_multi_node && !terms->multi_node) { /* Older masters reject the key. */
+        terms->has_multi_node = false;
+        rc = terms_post(o, terms, force, &err);
+    }
     if (rc == ERR_INVALID && terms->has_cpu_binding && !terms->cpu_binding) { /* Older masters reject the key. */
         terms->has_cpu_binding = false;
         rc = terms_post(o, terms, force, &err);
@@ -148,8 +153,8 @@ int role_set_main(int argc, char **argv) {
     struct options o = {0};
     static struct flag_list guarantees, limits, mounts;
     static char guarantee_scratch[LIST_BYTES], limit_scratch[LIST_BYTES], mounts_scratch[LIST_BYTES];
-    const char *weight = NULL, *guarantee = NULL, *limit = NULL, *cpu_binding = NULL;
     const char *identity = NULL;
+    const char *weight = NULL, *guarantee = NULL, *limit = NULL, *cpu_binding = NULL, *multi_node = NULL;
     uint64_t services = NOT_GIVEN, copies = NOT_GIVEN, volumes = NOT_GIVEN, image_mb = NOT_GIVEN;
     bool force = false;
     const struct flag table[] = {
@@ -173,6 +178,8 @@ int role_set_main(int argc, char **argv) {
          "run each batch task on only as many CPUs as it requests (default: off)"},
         {"identity", FLAG_STRING, &identity, 1, 40, false, "KIND",
          "credential for batches that do not choose one: none, job or submit (default: none)"},
+        {"multi-node", FLAG_STRING, &multi_node, 1, 40, false, "on|off",
+         "spread a Slurm job over its nodes even if it fits on one machine (default: off)"},
         {"force", FLAG_BOOL, &force, .help = "allow a limit below current usage or a guarantee above cluster capacity"},
         {0}};
     Conclave__Roles__Terms terms = CONCLAVE__ROLES__TERMS__INIT;
@@ -181,13 +188,14 @@ int role_set_main(int argc, char **argv) {
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     /* That variable is meant for the submissions of this user, and must not change a role by accident. */
     if (identity == getenv("CONCLAVE_IDENTITY")) identity = NULL;
-    if (weight_check(weight, &terms, &err) || cpu_binding_check(cpu_binding, &terms, &err) ||
-        identity_check(identity, &terms, &err) ||
+    if (weight_check(weight, &terms, &err) || identity_check(identity, &terms, &err) ||
+        switch_check("cpu-binding", cpu_binding, &terms.has_cpu_binding, &terms.cpu_binding, &err) ||
+        switch_check("multi-node", multi_node, &terms.has_multi_node, &terms.multi_node, &err) ||
         amounts_check("guarantee", &guarantees, guarantee_scratch, &guarantee, &err) ||
         amounts_check("limit", &limits, limit_scratch, &limit, &err) ||
         mounts_check(&mounts, mounts_scratch, &terms.mounts, &err))
         return usage_error(&err);
-    if (!weight && !identity && !guarantee && !limit && !terms.mounts && !cpu_binding &&
+    if (!weight && !identity && !guarantee && !limit && !terms.mounts && !cpu_binding && !multi_node &&
         (services & copies & volumes & image_mb) == NOT_GIVEN) {
         (void)err_set(&err, ERR_INVALID, "specify at least one setting, such as --weight, --guarantee or --limit");
         return usage_error(&err);
@@ -214,6 +222,6 @@ int role_reset_main(int argc, char **argv) {
     terms.guarantee = terms.limit = terms.mounts = terms.identity = (char *)"";
     terms.has_weight = terms.has_max_services = terms.has_max_copies = terms.has_max_volumes = terms.has_max_image_mb =
         true;
-    terms.has_cpu_binding = true;
+    terms.has_cpu_binding = terms.has_multi_node = true;
     return terms_send(&o, &terms, false);
 }

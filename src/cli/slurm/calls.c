@@ -10,9 +10,6 @@
 #define OPERATORS  "\n;&|()`"
 #define WORD_BYTES 64         /* No name is longer. */
 #define UNKNOWN    UINT32_MAX /* a count that a variable gives */
-#define RANKS_TEXT                                                                                                     \
-    "srun does not set up MPI, so each process would run on its own as rank 0 of 1; use mpiexec instead (mpiexec "     \
-    "-launcher fork for MPICH)"
 
 struct scan {
     const char *at;
@@ -62,6 +59,13 @@ static bool word_next(struct scan *s, bool whole) {
     return s->at > begin;
 }
 
+static void ranks_note(const struct scan *s, unsigned line) {
+    (void)buf_printf(
+        s->notes,
+        "%u: srun does not set up MPI, so each process would run on its own as rank 0 of 1; use mpiexec instead%s\n",
+        line, s->job.kind == SPREAD_MULTI_NODE ? "" : " (mpiexec -launcher fork for MPICH)");
+}
+
 /* ---- srun ---- */
 
 struct step {
@@ -70,6 +74,8 @@ struct step {
 
 static void option_note(struct scan *s, const struct srun_option *option) {
     if (option->fate == SRUN_HONOURED || s->noted[option - srun_options]) return;
+    if (s->job.kind == SPREAD_MULTI_NODE && srun_option_places_tasks(option)) return;
+    if (s->job.kind == SPREAD_GANG && option->letter == 'w') return;
     s->noted[option - srun_options] = true;
     if (option->fate == SRUN_LEFT_OUT) (void)buf_printf(s->named, ",%s", option->name + 2);
     (void)buf_printf(s->notes, "%u: srun option %s is not supported, %s\n", s->line, option->name,
@@ -122,7 +128,7 @@ static void srun_read(struct scan *s) {
                          line, s->job.tasks);
     if (s->ranks_noted || (step.tasks ? step.tasks : s->job.counted ? s->job.tasks : spread) <= 1) return;
     s->ranks_noted = true;
-    (void)buf_printf(s->notes, "%u: " RANKS_TEXT "\n", line);
+    ranks_note(s, line);
 }
 
 /* ---- other programs ---- */
@@ -172,5 +178,5 @@ void slurm_calls_note(const char *text, struct slurm_spread job, struct buf *nam
         }
     }
     /* A file that the script runs may call srun. */
-    if (job.tasks > 1 && !s.has_srun && !s.has_mpiexec) (void)buf_printf(notes, "%u: " RANKS_TEXT "\n", job.line);
+    if (job.tasks > 1 && !s.has_srun && !s.has_mpiexec) ranks_note(&s, job.line);
 }

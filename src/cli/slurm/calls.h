@@ -12,6 +12,7 @@ struct slurm_spread {
     uint64_t nodes, tasks;
     bool counted;  /* They state the tasks. */
     unsigned line; /* that decides them */
+    enum { SPREAD_ONE_MACHINE, SPREAD_GANG, SPREAD_MULTI_NODE } kind;
 };
 
 /* Appends notes as directives_read does, and to `named` each option of srun that a note says is left out, behind a

@@ -3,7 +3,7 @@
 # What wrapper.sh, srun.sh and scontrol.sh share. They run under dash, ash and bash, and their files are in $_own.
 # Their variables begin with _, because an assignment would change one of the same name that the user has exported.
 _path=$PATH PATH=/usr/bin:/bin:$PATH
-_rank=${CONCLAVE_RANK:-0}
+_rank=${CONCLAVE_RANK:-0} _gang=$CONCLAVE_PEERS
 
 # Most scripts go on after a command that fails. Their job must not succeed if Slurm might have carried that one out.
 refuse() {
@@ -43,7 +43,7 @@ expand() {
 # create FILE APPEND makes it with its directory. The members of a gang share their files, so none may empty one.
 create() {
     [ -d "${1%/*}/" ] || mkdir -p "${1%/*}" || return
-    if [ "$2$CONCLAVE_PEERS" ]; then true >>"$1"; else true >"$1"; fi
+    if [ "$2$_gang" ]; then true >>"$1"; else true >"$1"; fi
 }
 
 # Writes the id of the calling process into a file, and leaves it in $_pid. In a subshell $$ is another.

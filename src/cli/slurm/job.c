@@ -31,6 +31,7 @@ struct job {
     struct buf *flags, *notes;
     struct err *err;
     struct slurm_spread spread;
+    uint64_t span;    /* the number of machines of a multi-node job; otherwise 0 */
     uint64_t limit_s; /* 0: none */
     int rc;           /* of the first error */
 };
@@ -93,22 +94,21 @@ static bool is_implied(const struct job *j, const char *variable) {
     return !j->caller->given.submission && slurm_script_requires(j->text, variable);
 }
 
-/* Slurm runs a script once, however many nodes it has. A gang would run it on each, so the user must ask for that. */
+/* A job is one task with the resources of all its nodes, or a gang with one member for each node. */
 static struct shape shape_of(struct job *j) {
-    const uint64_t gang = j->caller->given.gang, members = gang ? gang : 1;
+    const uint64_t gang = j->span ? j->span : j->caller->given.gang, members = gang ? gang : 1;
     const uint64_t nodes = count_of(j, SBATCH_NODES, members), each = count_of(j, SBATCH_NTASKS_PER_NODE, 1);
     const uint64_t tasks = count_of(j, SBATCH_NTASKS, (gang ? gang : nodes) * each);
-    if (nodes > 1 && !gang)
-        note(j, SBATCH_NODES,
-             "the script runs on a single node, so the whole job must fit on one machine; use --gang N to run N "
-             "instances of the script instead");
     number_export(j, "JOB_NUM_NODES", members);
     number_export(j, "NNODES", members);
     number_export(j, "WRAP_NODES", gang ? gang : nodes);
     const struct directive *counts = &j->of[j->of[SBATCH_NTASKS].value ? SBATCH_NTASKS : SBATCH_NTASKS_PER_NODE];
     j->spread = (struct slurm_spread){gang ? gang : nodes, tasks, counts->value != NULL,
-                                      counts->value ? counts->line : j->of[SBATCH_NODES].line};
-    const bool requested = counts->value || gang, implied = !requested && is_implied(j, "SLURM_NTASKS");
+                                      counts->value ? counts->line : j->of[SBATCH_NODES].line,
+                                      gang ? SPREAD_GANG : SPREAD_ONE_MACHINE};
+    if (j->span) j->spread.kind = SPREAD_MULTI_NODE;
+    const bool requested = counts->value || j->caller->given.gang,
+               implied = !requested && is_implied(j, "SLURM_NTASKS");
     if (requested || implied) number_export(j, "NTASKS", tasks);
     if (implied) number_export(j, "WRAP_IMPLIED", tasks);
     if (requested || is_implied(j, "SLURM_NPROCS")) number_export(j, "NPROCS", tasks);
@@ -189,13 +189,98 @@ static uint64_t megabytes_of(struct job *j, struct shape shape, uint64_t process
     return all ? all : processors * USUAL_MB_PER_CPU;
 }
 
-static void resources_flags(struct job *j) {
+static struct slurm_size resources_flags(struct job *j) {
     const struct shape shape = shape_of(j);
-    const uint64_t devices = gpus_of(j, shape), processors = cpus_of(j, shape, devices);
-    if (j->caller->given.resources) return;
-    flag(j, "--cpus=%" PRIu64, processors);
-    if (!j->caller->given.memory) flag(j, "--mem=%" PRIu64, megabytes_of(j, shape, processors, devices));
-    if (devices) flag(j, "--gpus=%" PRIu64, devices);
+    struct slurm_size size = {.devices = gpus_of(j, shape)};
+    size.processors = cpus_of(j, shape, size.devices);
+    if (j->caller->given.resources) return size;
+    flag(j, "--cpus=%" PRIu64, size.processors);
+    if (!j->caller->given.memory) {
+        size.megabytes = megabytes_of(j, shape, size.processors, size.devices);
+        flag(j, "--mem=%" PRIu64, size.megabytes);
+    }
+    if (size.devices) flag(j, "--gpus=%" PRIu64, size.devices);
+    return size;
+}
+
+/* ---- one machine or several ---- */
+
+/* Asks how many machines could take one member of the job if it had `span` members, or with 0 the whole job. */
+static struct slurm_fit fit_of(const struct job *j, uint64_t span) {
+    const struct slurm_given *given = &j->caller->given;
+    struct job trial = {.caller = j->caller, .text = j->text, .span = span};
+    struct buf discarded;
+    memcpy(trial.of, j->of, sizeof trial.of);
+    buf_init(&discarded, 0);
+    arena_init(&trial.arena, ARENA_BYTES);
+    trial.flags = trial.notes = &discarded;
+    const struct slurm_size size = resources_flags(&trial);
+    arena_done(&trial.arena);
+    if (!given->fit || trial.rc) return (struct slurm_fit){0};
+    return given->fit(given->ctx, size);
+}
+
+/* Returns why the job cannot span machines, or NULL. */
+static const char *span_obstacle(const struct job *j, uint64_t nodes) {
+    const struct slurm_given *given = &j->caller->given;
+    const char *dependency = given->after ? NULL : j->of[SBATCH_DEPENDENCY].value;
+    if (given->array || given->lines || j->of[SBATCH_ARRAY].value) return "an array cannot span machines";
+    if (given->after_index || (dependency && strstr(dependency, "aftercorr")))
+        return "a job that depends on single array tasks cannot span machines";
+    if (given->processors || given->memory || given->resources)
+        return "to span machines, request CPUs and memory in the script instead of with flags";
+    return nodes > BATCH_GANG_MAX ? "a job can span at most 256 machines" : NULL;
+}
+
+/* As in Slurm, a job that requests only tasks gets as few nodes as will hold them. Returns 0 if no number will. */
+static uint64_t fewest_nodes(const struct job *j, uint64_t tasks, uint64_t machines) {
+    for (uint64_t nodes = 2; nodes <= tasks && nodes <= machines && nodes <= BATCH_GANG_MAX; nodes++)
+        if (share(tasks, nodes) != share(tasks, nodes - 1) && fit_of(j, nodes).fitting >= nodes) return nodes;
+    return 0;
+}
+
+/* A job that fits on one machine has always run there, and may depend on that. So it spans machines only if its role
+ * says so. An image must contain the step daemon to span machines, so it does that only if it could not run at all. */
+static void span_choose(struct job *j) {
+    const struct slurm_given *given = &j->caller->given;
+    const char *role = given->role ? given->role : "*";
+    const uint64_t tasks = count_of(j, SBATCH_NTASKS, 0), each = count_of(j, SBATCH_NTASKS_PER_NODE, 0);
+    const bool states_nodes = j->of[SBATCH_NODES].value || each;
+    uint64_t nodes = count_of(j, SBATCH_NODES, tasks && each ? share(tasks, each) : 1);
+    if (tasks && tasks < nodes) nodes = tasks;
+    if (j->rc || given->gang || (states_nodes ? nodes : tasks) <= 1) return;
+    const char *obstacle = span_obstacle(j, nodes);
+    struct slurm_fit whole = {0};
+    if (!obstacle) whole = fit_of(j, 0);
+    const bool too_large = whole.machines && !whole.fitting;
+    char text[400], advice[200];
+    (void)snprintf(advice, sizeof advice,
+                   "to give each node its own machine, run conclave role set '%.100s' --multi-node on", role);
+    if (given->image && !obstacle) obstacle = "a job in an image spans machines only if it fits on none";
+    if (states_nodes && (too_large || (whole.multi_node && !given->image))) j->span = nodes;
+    if (!states_nodes && too_large) j->span = fewest_nodes(j, tasks, whole.machines);
+    const enum sbatch_option option = j->of[SBATCH_NODES].value ? SBATCH_NODES : SBATCH_NTASKS;
+    if (j->span && (!whole.multi_node || given->image)) {
+        (void)snprintf(text, sizeof text, "the job fits on no single machine, so it spans %" PRIu64 "; %s", j->span,
+                       given->image ? "its image must contain the conclave program"
+                                    : "with the role setting --multi-node on, smaller jobs do so too");
+        note(j, option, text);
+    } else if (!j->span && nodes > 1 && option == SBATCH_NODES) {
+        (void)snprintf(text, sizeof text,
+                       "the script runs on a single node, so the whole job must fit on one machine; %s",
+                       obstacle ? obstacle : advice);
+        note(j, option, text);
+    }
+}
+
+static void span_flags(struct job *j) {
+    flag(j, "--gang=%" PRIu64, j->span);
+    flag(j, "--max-per-machine=1");
+    (void)buf_printf(j->flags, "--env=" SLURM_SPAN_VARIABLE "=");
+    slurm_counts_append(j->spread.tasks, j->span, j->flags);
+    (void)buf_append_byte(j->flags, '\0');
+    if (j->of[SBATCH_NODELIST].value)
+        note(j, SBATCH_NODELIST, "this is ignored for a job on several machines; use --exclude to select machines");
 }
 
 /* ---- which tasks, when and where ---- */
@@ -376,10 +461,14 @@ int slurm_job_flags(const char *text, const struct slurm_caller *caller, struct 
     if (j.rc == 0) {
         name_flags(&j);
         j.rc = slurm_export_flags(&j.of[SBATCH_EXPORT], caller, flags, notes, err);
-        resources_flags(&j);
+        span_choose(&j);
+        (void)resources_flags(&j);
         order_flags(&j);
-        host_flags(&j, SBATCH_NODELIST, "==", 1,
-                   "only a single hostname is supported; use --constraint to select machines");
+        if (j.span)
+            span_flags(&j);
+        else
+            host_flags(&j, SBATCH_NODELIST, "==", 1,
+                       "only a single hostname is supported; use --constraint to select machines");
         host_flags(&j, SBATCH_EXCLUDE, "!=", SPEC_CONSTRAINTS_MAX,
                    "at most 16 hostnames are supported; use --constraint to select machines");
         file_flags(&j, array_flags(&j));

@@ -48,7 +48,7 @@ job_print() {
     printf "%s$_between" "JobId=$SLURM_JOB_ID$_array JobName=$SLURM_JOB_NAME" \
         "UserId=$SLURM_JOB_USER($SLURM_JOB_UID)" "JobState=RUNNING Restarts=${SLURM_RESTART_COUNT:-0}" \
         "TimeLimit=${_limit#0-}" "Partition=$SLURM_JOB_PARTITION" "NodeList=$SLURM_JOB_NODELIST" \
-        "NumNodes=$SLURM_JOB_NUM_NODES NumCPUs=$((SLURM_JOB_CPUS_PER_NODE * SLURM_JOB_NUM_NODES))" \
+        "NumNodes=$SLURM_JOB_NUM_NODES NumCPUs=$((${SLURM_JOB_CPUS_PER_NODE%%[!0-9]*} * SLURM_JOB_NUM_NODES))" \
         "Command=$SLURM_WRAP_COMMAND" "WorkDir=$SLURM_WRAP_DIR" "StdErr=$SLURM_WRAP_ERROR"
     echo "StdOut=$SLURM_WRAP_OUTPUT"
 }

@@ -62,6 +62,18 @@ static void notes_print(const char *path, const struct buf *notes) {
     }
 }
 
+static bool is_multi_node(const struct buf *flags) {
+    static const char mark[] = "\0--env=" SLURM_SPAN_VARIABLE "=";
+    return flags->len && memmem(flags->data, flags->len, mark, sizeof mark - 1);
+}
+
+/* The members prefer the submitter's own program as their step daemon, if they have it at the same path. */
+static void program_flag_add(struct buf *flags) {
+    char path[PATH_MAX];
+    const ssize_t len = readlink("/proc/self/exe", path, sizeof path);
+    (void)buf_printf(flags, "--env=SLURM_WRAP_PROGRAM=%.*s%c", len > 0 ? (int)len : 1, len > 0 ? path : "/", '\0');
+}
+
 static int flags_make(const char *path, const char *text, const struct slurm_given *given, struct buf *flags,
                       struct err *err) {
     char directory[PATH_MAX], host[HOST_NAME_MAX + 1] = "";
@@ -79,6 +91,7 @@ static int flags_make(const char *path, const char *text, const struct slurm_giv
     buf_done(&notes);
     if (wrong && *why.text == '0') return err_set(err, ERR_INVALID, "%s", why.text + 3);
     if (wrong) return err_set(err, ERR_INVALID, "%.60s:%s", caller.file, why.text);
+    if (is_multi_node(flags)) program_flag_add(flags);
     const mode_t mask = umask(0);
     (void)umask(mask);
     (void)buf_printf(flags, "--env=SLURM_UMASK=%04o%c", (unsigned)mask, '\0');
@@ -134,6 +147,7 @@ int slurm_command_rewrite(struct slurm_command *line, int first, const struct sl
     if (first < line->argc && (given->submission || script_read(line->argv[first], &text))) {
         rc = flags_make(line->argv[first], (const char *)text.data, given, &flags, err);
         if (rc == 0) line_replace(line, first, &flags, slurm_export_needs_bash(given, &flags), arena);
+        line->script.multi_node = is_multi_node(&flags);
         if (rc == 0) line->script.text = arena_strndup(arena, (const char *)text.data, text.len - 1);
     }
     buf_done(&text);

@@ -9,7 +9,8 @@
  *   calls.c       names what the script asks of Slurm's programs in vain, by the table in srun_options.c
  *   script.c      reads the file, and rewrites the command line
  *   wrapper.c     adds the script and the shell code as variables, which packed.c compresses
- *   wrapper.sh    is the task's command, and srun.sh and scontrol.sh are the script's; all three use common.sh */
+ *   wrapper.sh    is the task's command, and srun.sh and scontrol.sh are the script's; all three use common.sh
+ *   span.sh       extends the wrapper for a job on several machines, whose srun is in cli/slurm_step */
 #ifndef CONCLAVE_CLI_SLURM_SCRIPT_H
 #define CONCLAVE_CLI_SLURM_SCRIPT_H
 

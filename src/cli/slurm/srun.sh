@@ -38,6 +38,7 @@ option_take() {
     jobid) [ "$1" = "$SLURM_JOB_ID" ] || refuse "cannot start a step in another job" ;;
     kill-on-bad-exit) _together=${1:-1} ;;
     label) _label=1 ;;
+    nodelist) _wanted=$1 ;;
     nodes) _nodes=${1%-*} && number_check "$_nodes" ;;
     ntasks) number_check "$1" && _count=$1 _counted=1 ;;
     ntasks-per-node | tasks-per-node) number_check "$1" && _each=$1 ;;
@@ -64,7 +65,7 @@ option_find() {
     case $_kind:$SLURM_WRAP_NAMED, in
     ?r:*) refuse "cannot do --$_name here" ;;
     ?l:*,"$_name",*) ;;
-    ?l:*) echo "srun: --$_name has no meaning here, and is left out" >&2 ;;
+    ?l:*) [ "${_gang:+gang}$_name" = gangnodelist ] || echo "srun: --$_name has no meaning here, and is left out" >&2 ;;
     esac
 }
 
@@ -105,8 +106,25 @@ elif [ "$_each" ] && [ -z "$_counted" ] && [ $((_nodes * _each)) != "$_count" ];
     echo "srun: Warning: --ntasks-per-node does not match the job's $_count tasks, and is ignored" >&2
 fi
 _name=ntasks && number_check "$_count"
-_share=$(((_count + SLURM_NNODES - 1) / SLURM_NNODES))
-_first=$((SLURM_NODEID * _share))
+
+# Every member of a gang runs this srun. If -w names members, by address or by host name, only those start copies.
+_members=$SLURM_NNODES _place=$SLURM_NODEID _list=$SLURM_JOB_NODELIST
+if [ "$_gang" ] && [ "$_wanted" ]; then
+    _wanted=" $("$_own/scontrol" show hostnames "$_wanted" | tr '\n' ' ')" _i=0 _n=0 _named='' _rest=$CONCLAVE_HOSTS,
+    for _name in $(echo "$_list" | tr , ' '); do
+        _host=${_rest%%,*} _rest=${_rest#*,}
+        case $_wanted in *" $_name "* | *" $_host "* | *" ${_host%%.*} "*)
+            [ $_i != "$SLURM_NODEID" ] || _at=$_n
+            _n=$((_n + 1)) _named=$_named,$_name
+            ;;
+        esac
+        _i=$((_i + 1))
+    done
+    [ $_n = 0 ] || _members=$_n _place=${_at:-$_count} _list=${_named#,}
+    [ $_n != 0 ] || echo "srun: --nodelist names no member of the gang, so it is ignored" >&2
+fi
+_share=$(((_count + _members - 1) / _members))
+_first=$((_place * _share))
 [ $((_first + _share)) -le "$_count" ] || _share=$((_count - _first))
 [ "$_share" -gt 0 ] || exit 0
 _ranks=$_first _task=$_first
@@ -165,7 +183,7 @@ if [ "$_input" = all ] && [ "$_share" -gt 1 ] && { [ -f /dev/stdin ] || [ -p /de
 fi
 
 export SLURM_STEP_ID="$_step" SLURM_STEPID="$_step" SLURM_STEP_NUM_TASKS="$_count" SLURM_STEP_TASKS_PER_NODE="$_share"
-export SLURM_STEP_NUM_NODES="$SLURM_NNODES" SLURM_STEP_NODELIST="$SLURM_JOB_NODELIST"
+export SLURM_STEP_NUM_NODES="$_members" SLURM_STEP_NODELIST="$_list"
 [ "$_preserves" ] || export SLURM_NTASKS="$_count" SLURM_NPROCS="$_count" SLURM_TASKS_PER_NODE="$_share"
 [ -z "$_sized$_queues" ] || export SLURM_CPUS_ON_NODE=$((_share * ${SLURM_CPUS_PER_TASK:-1}))
 

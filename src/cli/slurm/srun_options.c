@@ -176,6 +176,10 @@ const struct srun_option *srun_option_by_letter(char letter) {
     return NULL;
 }
 
+bool srun_option_places_tasks(const struct srun_option *option) {
+    return option->letter && strchr("mrwx", option->letter);
+}
+
 void srun_options_print(struct buf *ret) {
     for (const struct srun_option *row = srun_options; row->name; row++)
         (void)buf_printf(ret, "%s,%s,%c%c ", row->name + 2, (const char[]){row->letter, '\0'}, row->value, row->fate);

@@ -27,6 +27,8 @@ extern const struct srun_option srun_options[]; /* The last has no name. */
 /* A name may be shortened while only one begins so. Both return NULL if there is none. */
 const struct srun_option *srun_option_by_name(const char *name, size_t len);
 const struct srun_option *srun_option_by_letter(char letter);
+/* Whether the option is left out only on one machine, because it says on which nodes the tasks run. */
+bool srun_option_places_tasks(const struct srun_option *option);
 /* Appends a word NAME,LETTER,VALUE FATE for each option, as in "chdir,D,1h". */
 void srun_options_print(struct buf *ret);
 

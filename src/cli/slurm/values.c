@@ -71,3 +71,11 @@ bool slurm_hosts(const char *text, unsigned max, struct buf *ret) {
     } while (mark_take(&text, ','));
     return !*text && !ret->failed;
 }
+
+void slurm_counts_append(uint64_t tasks, uint64_t nodes, struct buf *ret) {
+    const uint64_t larger = tasks % nodes, runs[][2] = {{tasks / nodes + 1, larger}, {tasks / nodes, nodes - larger}};
+    for (size_t i = larger ? 0 : 1; i < 2; i++) {
+        (void)buf_printf(ret, "%s%" PRIu64, i && larger ? "," : "", runs[i][0]);
+        if (runs[i][1] > 1) (void)buf_printf(ret, "(x%" PRIu64 ")", runs[i][1]);
+    }
+}

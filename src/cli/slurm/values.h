@@ -13,5 +13,7 @@ bool slurm_minutes(const char *text, uint64_t *ret);
 bool slurm_megabytes(const char *text, uint64_t *ret);
 /* Appends the names that "a,n[01-03,7]" stands for, each with a terminator. False also if there are more than `max`. */
 bool slurm_hosts(const char *text, unsigned max, struct buf *ret);
+/* Appends how many tasks each node gets if they are spread evenly, in Slurm's form: "3,2(x4)". */
+void slurm_counts_append(uint64_t tasks, uint64_t nodes, struct buf *ret);
 
 #endif

@@ -19,6 +19,8 @@
 SHELL_TEXT(slurm_wrapper_text, "wrapper.sh");
 SHELL_TEXT(slurm_srun_text, "srun.sh");
 SHELL_TEXT(slurm_small_srun_text, "srun_small.sh");
+SHELL_TEXT(slurm_span_text, "span.sh");
+SHELL_TEXT(slurm_span_srun_text, "srun_span.sh");
 SHELL_TEXT(slurm_scontrol_text, "scontrol.sh");
 SHELL_TEXT(slurm_common_text, "common.sh");
 SHELL_TEXT(slurm_minimal_wrapper_text, "wrapper_minimal.sh");
@@ -88,7 +90,11 @@ static void assignment_add(struct buf *to, const char *name, struct buf *value) 
     buf_clear(value);
 }
 
-static bool srun_add(struct buf *to, const struct form *form) {
+static bool srun_add(struct buf *to, const struct form *form, bool multi_node) {
+    if (multi_node) {
+        shell_add(to, slurm_span_srun_text);
+        return true;
+    }
     if (form->features != FULL) {
         if (form->features == SMALL_SRUN) shell_add(to, "PATH=$_path"); /* common.sh has changed it */
         shell_add(to, slurm_small_srun_text);
@@ -103,7 +109,7 @@ static bool srun_add(struct buf *to, const struct form *form) {
 }
 
 /* Returns the value of SLURM_WRAP, or NULL if gzip failed. Only with PACK_ALL does it contain the script. */
-static const char *code_make(const char *script, const struct form *form, struct arena *arena) {
+static const char *code_make(const char *script, const struct form *form, bool multi_node, struct arena *arena) {
     struct buf code, part;
     buf_init(&code, TEXT_BYTES);
     buf_init(&part, TEXT_BYTES);
@@ -116,8 +122,10 @@ static const char *code_make(const char *script, const struct form *form, struct
     if (form->features != MINIMAL) {
         shell_add(&part, slurm_common_text);
         assignment_add(&code, "_common", &part);
+        if (multi_node) shell_add(&part, slurm_span_text);
+        assignment_add(&code, "_span", &part);
     }
-    bool made = srun_add(&part, form);
+    bool made = srun_add(&part, form, multi_node);
     assignment_add(&code, "_srun", &part);
     if (form->features != MINIMAL) {
         shell_add(&part, slurm_scontrol_text);
@@ -183,8 +191,9 @@ int slurm_wrapper_add(Spec *spec, const struct slurm_script *script, struct aren
     bool gzip_failed = false;
     for (const struct form *form = forms; form < forms + sizeof forms / sizeof *forms; form++) {
         if (form->only_for_images && !spec->image) continue;
+        if (script->multi_node && form->features != FULL) break;
         Spec trial = *spec;
-        const char *code = code_make(text, form, arena);
+        const char *code = code_make(text, form, script->multi_node, arena);
         gzip_failed |= !code;
         if (!code || !variable_add(&trial, "SLURM_WRAP", code, arena)) continue;
         if (form->packing != PACK_ALL && !variable_add(&trial, "SLURM_WRAP_SCRIPT", text, arena)) continue;
@@ -200,6 +209,10 @@ int slurm_wrapper_add(Spec *spec, const struct slurm_script *script, struct aren
     }
     if (gzip_failed)
         return err_set(err, ERR_INVALID, "the script must be compressed, but gzip could not be run: install gzip");
+    if (script->multi_node)
+        return err_set(err, ERR_INVALID,
+                       "the script, its variables and its arguments are too large for a multi-node job: move part of "
+                       "the script to a separate file");
     return err_set(err, ERR_INVALID,
                    "the script, its variables and its arguments are too large; the limit is about 20 KB and 230 "
                    "variables: move data to a file, or pass variables with --export");

@@ -12,6 +12,7 @@
 
 struct slurm_script {
     const char *text; /* NULL: the command is not a Slurm script */
+    bool multi_node;
     /* Variables that the minimal wrapper can run without, the most important first. Unused ones have no key. */
     Conclave__Services__Pair optional[SLURM_OPTIONAL_VARIABLES];
 };

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=sh disable=SC2154,SC2046,SC2086,SC2016
 # Runs as the task, and gives its script what Slurm would. job.c sets the variables that are the same for all tasks, and
-# wrapper.c those with the texts of the four files. Comment lines are left out of what the masters get.
+# wrapper.c those with the texts of the other files. Comment lines are left out of what the masters get.
 _own=$MESOS_SANDBOX/.slurm
 eval "$_common"
 unset SLURM_WRAP
@@ -39,6 +39,7 @@ export SLURM_PROCID=$((_rank * SLURM_TASKS_PER_NODE)) SLURM_GTIDS=$((_rank * SLU
 echo "export SLURM_NNODES=$SLURM_NNODES SLURM_NODEID=$_rank SLURM_WRAP_NODES=$SLURM_WRAP_NODES" \
     "SLURM_JOB_CPUS_PER_NODE=$SLURM_JOB_CPUS_PER_NODE" >"$_own/shape"
 [ -d "$TMPDIR" ] || { [ "$TMPDIR" ] && mkdir -p "$TMPDIR" 2>/dev/null; } || export TMPDIR=/tmp
+eval "$_span"
 
 # Sets $_file to a file for output. It is empty if the output is better left where `batch logs` finds it.
 prepare() {
@@ -90,6 +91,7 @@ if [ "$_calls" ] && [ -x /bin/bash ]; then
 exec "$MESOS_SANDBOX/.slurm/$1" "${@:2}" ;; esac
 echo "${BASH_SOURCE[1]:-$0}: line ${BASH_LINENO[0]}: $1: command not found" >&2; return 127; }' "$@"
 fi
+case $_span:$_rank in ?*:[1-9]*) set -- "$_own/slurmstepd" serve ;; esac
 
 # If the signal is due almost at once, its time counts from the first step, which a busy machine may start late.
 case $SLURM_WRAP_SIGNAL in
@@ -129,6 +131,7 @@ if [ "$_status" = 0 ] && [ -e "$_own/refused" ]; then
     head -n 5 "$_own/refused" >&2
     exit 1
 fi
+case $_span:$_rank$_status in ?*:00) "$_own/slurmstepd" end || exit ;; esac
 # If the signal ends the first process too, the others keep the rest of their grace period.
 [ "$_stopped$_status" != 1143 ] || { trap - TERM && kill $$; }
 exit "$_status"

@@ -118,6 +118,7 @@ static const char *reason_of(struct job *job) {
 static void node_list_put(const struct out *o) {
     const struct job *job = o->job;
     const char *peers = job->state != JOB_PENDING && nodes_of(job) > 1 ? job_details(o->job)->peers : NULL;
+    if (peers && job_machines_append(o->job, o->text)) return;
     if (!peers) text_put(o, job->state != JOB_PENDING && job->task ? job->task->machine : NULL, "", "None assigned");
     for (size_t len; peers && *peers; peers += len + (peers[len] == ',')) {
         len = strcspn(peers, ",");

@@ -9,6 +9,7 @@
 #include "base/reason_codes.h"
 #include "base/released_text.h"
 #include "cli/batch/cancel.h"
+#include "cli/slurm/job.h"
 #include "cli/slurm_commands/program.h"
 #include "scheduler/state/batches/batches.h"
 
@@ -22,7 +23,8 @@ struct job_walk {
     int (*each)(struct job *job, void *ctx);
     void *ctx;
     const Batch *batch, *details;
-    const Conclave__Batches__Terms *asked; /* the indices of the id; NULL: all */
+    const Conclave__BatchApi__Tasks *members; /* of a gang that has started */
+    const Conclave__Batches__Terms *asked;    /* the indices of the id; NULL: all */
     bool failed;
     struct buf folded; /* the indices of those that have not started, up to the last range */
     uint32_t folded_count, first, last;
@@ -124,6 +126,16 @@ const char *job_variable(struct job *job, const char *name) {
     return NULL;
 }
 
+bool job_machines_append(struct job *job, struct buf *ret) {
+    const Conclave__BatchApi__Tasks *members = job->walk->members;
+    if (!job->task || !members || !job_variable(job, SLURM_SPAN_VARIABLE)) return false;
+    for (size_t i = 0; i < members->n_tasks; i++)
+        if (!members->tasks[i]->machine) return false;
+    for (size_t i = 0; i < members->n_tasks; i++)
+        (void)buf_printf(ret, "%s%s", i ? "," : "", members->tasks[i]->machine);
+    return true;
+}
+
 static bool is_listed(const char *list, const char *word) {
     return !list || slurm_list_has(list, word, strlen(word), strncmp);
 }
@@ -187,10 +199,11 @@ static int whole_tell(struct job_walk *w) {
     for (size_t i = 0; i < page->n_tasks; i++) {
         const BatchTask *task = page->tasks[i];
         const bool bystander = speaker && speaker->cause_code && !strcmp(speaker->cause_code, TASK_CAUSE_GANG_FAILED);
-        if (!speaker || !strcmp(task->state, "running") || (bystander && b->no_requeue && task->cause) ||
+        if (!speaker || !strcmp(task->state, "running") || (bystander && task->cause) ||
             (strcmp(speaker->state, "running") && !speaker->has_exit_status && task->has_exit_status))
             speaker = task;
     }
+    w->members = page;
     return job_tell(w, NULL, speaker, state_of(b, speaker));
 }
 

@@ -64,5 +64,7 @@ const Batch *job_details(struct job *job);
 const char *job_variable(struct job *job, const char *name);
 /* Its exit status as sbatch --wait has it: 0 only if it has completed. */
 int job_shell_status(const struct job *job);
+/* Appends the host names of a multi-node job that has started. Returns false for any other job. */
+bool job_machines_append(struct job *job, struct buf *ret);
 
 #endif

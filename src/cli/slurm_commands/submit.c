@@ -302,8 +302,13 @@ static int srun_run(struct submit *r, int argc, char **argv) {
     input_report();
     if (job_submit(r, words, argv[optind], argv + optind, argc - optind, &number)) return 1;
     (void)snprintf(id, sizeof id, "%" PRIu64, number);
+    if (slurm_client_begin(&c)) return 1;
+    /* The first member of a multi-node job runs the script, and so has all of the output. */
+    const Batch *batch = batch_get(&c, number, true);
+    char *first = batch && !strcmp(batch->kind, "gang") ? (char *)"0" : NULL;
+    arena_done(&c.arena);
     usage_begin(&logs);
-    int copied = batch_logs_main(3, (char *[]){(char *)"logs", (char *)"--follow", id, NULL});
+    int copied = batch_logs_main(first ? 4 : 3, (char *[]){(char *)"logs", (char *)"--follow", id, first, NULL});
     int status = copied ? 1 : job_await(number);
     if (!copied && !interrupted()) return status;
     if (slurm_client_begin(&c)) return 1;

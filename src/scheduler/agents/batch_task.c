@@ -10,7 +10,7 @@
 #include "wire/canonical.h"
 #include "wire/task_labels.h"
 
-#define OWN_VARIABLES    8 /* that the template has besides those of the specification */
+#define OWN_VARIABLES    9 /* that the template has besides those of the specification */
 #define BYTES_MAX        (16u << 20)
 #define INDEX_VARIABLE   "CONCLAVE_INDEX"
 #define ATTEMPT_VARIABLE "CONCLAVE_ATTEMPT"
@@ -80,6 +80,23 @@ static void variable_drop(Mesos__V1__Environment *from, const char *name) {
     from->n_variables = kept;
 }
 
+/* Sets the host names of the members, by rank. They are omitted if a member has already been forgotten. */
+static void hosts_variable_set(struct arena *arena, Mesos__V1__Environment *to, const struct state *state,
+                               const struct batch *batch) {
+    struct buf names;
+    uint32_t place = 0;
+    buf_init(&names, BYTES_MAX);
+    for (; place < batch->count; place++) {
+        const struct task *member = batch_task_at(state, batch, place);
+        const struct agent *agent = member ? state_agent(state, member->agent) : NULL;
+        if (!agent) break;
+        CHECK(buf_printf(&names, "%s%s", place ? "," : "", agent->hostname) == 0);
+    }
+    if (place == batch->count)
+        variable_set(arena, to, "CONCLAVE_HOSTS", checked(arena_strndup(arena, (char *)names.data, names.len)));
+    buf_done(&names);
+}
+
 /* The last four are those by which torch.distributed finds its peers. */
 static void gang_variables_set(struct arena *arena, Mesos__V1__Environment *to, const struct batch_attempt *of) {
     char *first = checked(arena_strndup(arena, of->batch->peers, strcspn(of->batch->peers, ","))),
@@ -137,6 +154,7 @@ static struct bytes common_pack(const struct state *state, const struct task *ta
                                        .allocation_role = batch_role(state, of.batch)};
     Mesos__V1__TaskInfo *info = spec_task(&recipe, arena);
     variables_set(arena, info->command, &of);
+    if (terms->gang) hosts_variable_set(arena, info->command->environment, state, of.batch);
     label_add(arena, info, of.batch);
     info->kill_policy = checked(ARENA_MESSAGE(arena, Mesos__V1__KillPolicy, MESOS__V1__KILL_POLICY__INIT));
     info->kill_policy->grace_period = duration_of(arena, of.batch->policy.stop_grace_ms);

@@ -220,6 +220,9 @@ void serve_update_roles(struct call *call) {
         to->max_image_mb = from->max_image_mb;
         to->has_max_image_mb = from->max_image_mb ||
                                (from->has_max_image_mb && state_config(call->lead->state)->level >= IMAGE_LIMITS_LEVEL);
+        to->multi_node = from->multi_node;
+        to->has_multi_node =
+            from->multi_node || (from->has_multi_node && state_config(call->lead->state)->level >= MULTI_NODE_LEVEL);
         to->cpu_binding = from->cpu_binding;
         to->has_cpu_binding =
             from->cpu_binding || (from->has_cpu_binding && state_config(call->lead->state)->level >= CPU_BINDING_LEVEL);

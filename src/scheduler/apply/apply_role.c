@@ -21,7 +21,7 @@ struct draft {
     const struct quota *quota;
     const char *mounts;
     uint32_t weight_milli, max_image_mb, counts[QUOTA_COUNTS];
-    bool cpu_binding;
+    bool cpu_binding, multi_node;
     uint32_t identity;
     /* For each of the plan's names, its place in the guarantee and in the limit, from 1; 0: it is not there. */
     uint8_t in_guarantee[QUOTA_NAMES_MAX], in_limit[QUOTA_NAMES_MAX];
@@ -45,7 +45,7 @@ struct plan {
 static bool draft_is_set(const struct draft *d) {
     return d->weight_milli || d->quota->guarantee.count || d->quota->limit.count || d->counts[COUNT_SERVICES] ||
            d->counts[COUNT_COPIES] || d->counts[COUNT_VOLUMES] || *d->mounts || d->max_image_mb || d->identity ||
-           d->cpu_binding;
+           d->cpu_binding || d->multi_node;
 }
 
 /* ---- the drafts ---- */
@@ -57,6 +57,7 @@ static struct draft draft_of(const struct role *role) {
                           .max_image_mb = role->max_image_mb,
                           .cpu_binding = role->cpu_binding,
                           .identity = role->identity,
+                          .multi_node = role->multi_node,
                           .weight_milli = role->weight_milli,
                           .counts = {role->max_services, role->max_copies, role->max_volumes}};
 }
@@ -83,6 +84,7 @@ static enum outcome_code terms_read(struct plan *p, const Conclave__Log__RoleTer
     if (t->has_max_copies) d->counts[COUNT_COPIES] = t->max_copies;
     if (t->has_max_volumes) d->counts[COUNT_VOLUMES] = t->max_volumes;
     if (t->has_max_image_mb) d->max_image_mb = t->max_image_mb;
+    if (t->has_multi_node) d->multi_node = t->multi_node;
     if (t->has_cpu_binding) d->cpu_binding = t->cpu_binding;
     if (t->identity) d->identity = job_identity_parse(t->identity);
     if (t->identity && *t->identity && !d->identity)
@@ -291,7 +293,7 @@ static bool draft_write(struct state *state, const struct draft *d, struct role 
     if (before.weight_milli == d->weight_milli && before.identity == d->identity &&
         before.max_image_mb == d->max_image_mb && !memcmp(before.counts, d->counts, sizeof d->counts) &&
         !strcmp(role->guarantee, guarantee) && !strcmp(role->limit, limit) && !strcmp(role->mounts, d->mounts) &&
-        before.cpu_binding == d->cpu_binding)
+        before.cpu_binding == d->cpu_binding && before.multi_node == d->multi_node)
         return false;
     role_touch(state, role);
     role->weight_milli = d->weight_milli;
@@ -299,6 +301,7 @@ static bool draft_write(struct state *state, const struct draft *d, struct role 
     role->max_copies = d->counts[COUNT_COPIES];
     role->max_volumes = d->counts[COUNT_VOLUMES];
     role->max_image_mb = d->max_image_mb;
+    role->multi_node = d->multi_node;
     role->cpu_binding = d->cpu_binding;
     role->identity = d->identity;
     text_set(&role->guarantee, guarantee);

@@ -642,6 +642,8 @@ static void tell_role(struct event_watch *w, const struct state *state, const ch
     if (role && !strcmp(role->name, name) && role->identity)
         (void)snprintf(text + strlen(text), sizeof text - strlen(text), ", with the job identity %s",
                        job_identity_name(role->identity));
+    if (role && !strcmp(role->name, name) && role->multi_node)
+        (void)snprintf(text + strlen(text), sizeof text - strlen(text), ", with multi-node jobs");
     tell(w, EVENT_role_changed, text);
 }
 

@@ -211,6 +211,7 @@
     X(log, volume_choose, 1530, 6)                                                                                     \
     X(log, replica_step, 1530, 6)                                                                                      \
     X(log, volume_job_step, 1530, 6)                                                                                   \
+    X(log, role_terms, 1340, 6)                                                                                        \
     X(log, command, 5, 5)                                                                                              \
     X(log, member_replace, 1130, 5)                                                                                    \
     X(log, config, 1150, 5)                                                                                            \

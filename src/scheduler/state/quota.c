@@ -206,13 +206,20 @@ uint32_t state_quota_roles(const struct state *state) {
 
 bool role_is_set(const struct role *role) {
     return role->weight_milli || role_has_quota(role) || role->max_services || role->max_copies || role->max_volumes ||
-           *role->mounts || role->max_image_mb || role->identity || role->cpu_binding;
+           *role->mounts || role->max_image_mb || role->identity || role->cpu_binding || role->multi_node;
 }
 
 bool role_binds_cpus(const struct state *state, const char *name) {
     if (state->quota_roles == 0) return false;
     for (const struct role *role = role_nearest(state, name); role; role = state_role(state, role->above))
         if (role->cpu_binding) return true;
+    return false;
+}
+
+bool role_is_multi_node(const struct state *state, const char *name) {
+    if (state->quota_roles == 0) return false;
+    for (const struct role *role = role_nearest(state, name); role; role = state_role(state, role->above))
+        if (role->multi_node) return true;
     return false;
 }
 
@@ -251,6 +258,7 @@ const char *quota_fault(const struct state *state, const struct role *role) {
     if (role->max_image_mb && state->config.level < IMAGE_LIMITS_LEVEL) return "an image limit below its feature level";
     if (role->identity > JOB_IDENTITY_SUBMIT || (role->identity && state->config.level < JOB_IDENTITY_LEVEL))
         return "job identity";
+    if (role->multi_node && state->config.level < MULTI_NODE_LEVEL) return "multi-node below its feature level";
     if (role->cpu_binding && state->config.level < CPU_BINDING_LEVEL) return "CPU binding below its feature level";
     return amounts_read(role->guarantee, &amounts) && amounts_read(role->limit, &amounts) ? NULL : "quota";
 }

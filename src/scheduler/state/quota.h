@@ -16,6 +16,7 @@
 
 #define QUOTA_LEVEL       2
 #define CPU_BINDING_LEVEL 5
+#define MULTI_NODE_LEVEL  6
 #define QUOTA_ROLES_MAX   10000                 /* for which anything is set */
 #define QUOTA_NAMES_MAX   RESOURCES_AMOUNTS_MAX /* of resources, in all limits and guarantees together */
 #define WEIGHT_ONE        1000
@@ -42,6 +43,8 @@ static inline bool role_has_quota(const struct role *role) {
 int role_name_order(const char *a, const char *b);
 /* Returns the role of that name, or else the nearest one above it that has a record. NULL: there is none. */
 const struct role *role_nearest(const struct state *state, const char *name);
+/* Whether Slurm jobs span machines in the role or in one of its parents. */
+bool role_is_multi_node(const struct state *state, const char *name);
 /* Whether CPU binding is enabled for the role or for one of its parents. */
 bool role_binds_cpus(const struct state *state, const char *name);
 

@@ -1,0 +1,1 @@
+conclave_directory(conclave_cli_slurm_step LIBS conclave_cli_slurm_commands PkgConfig::OPENSSL)
