@@ -45,6 +45,8 @@ foreach(example backup floating-ip openstack proxy shop)
     PATTERN "*.sh" PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE
     PATTERN .env EXCLUDE PATTERN secrets EXCLUDE PATTERN __pycache__ EXCLUDE PATTERN README.md EXCLUDE)
 endforeach()
+# ./dev package puts the jar there. An ordinary build needs neither a JDK nor Spark's libraries.
+install(FILES "${PROJECT_BINARY_DIR}/conclave-spark.jar" DESTINATION ${CMAKE_INSTALL_DATADIR}/conclave OPTIONAL)
 install(FILES "${PROJECT_SOURCE_DIR}/LICENSE" DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(CODE "
   set(program \"$<TARGET_FILE:conclave>\")

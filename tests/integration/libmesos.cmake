@@ -4,3 +4,6 @@ foreach(jar 1.4.3-shaded 1.11.0)
   set_tests_properties(libmesos-${jar} PROPERTIES LABELS integration TIMEOUT 600
     ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>;MESOS_NATIVE_JAVA_LIBRARY=;PYTHONDONTWRITEBYTECODE=1")
 endforeach()
+
+# The cluster manager for Spark 4.
+conclave_pytest(test_spark_plugin test_spark_plugin.py 900)

@@ -29,7 +29,7 @@ packages_of() {
             protobuf-c-compiler node-llhttp libxxhash-dev libcurl4-openssl-dev libssl-dev libyaml-dev tzdata \
             libarchive-dev libjansson-dev libmd-dev musl-dev
         ;;
-    package) echo openjdk-17-jdk-headless dpkg-dev python3 ;;
+    package) echo openjdk-17-jdk-headless maven ca-certificates dpkg-dev python3 ;;
     rpm) echo rpm ;;
     arm64) echo gcc-aarch64-linux-gnu qemu-user mmdebstrap iproute2 ;;
     installs) echo python3-pytest git iproute2 util-linux ;;

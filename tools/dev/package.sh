@@ -32,6 +32,7 @@ bash tools/dev/deps.sh "${sets[@]}"
 out=build/packages
 rm -rf "$out"
 mkdir -p "$out"
+bash spark/build.sh jar build/conclave-spark.jar
 for architecture in "${architectures[@]}"; do
     if [ "$architecture" = "$own" ]; then
         preset=release
@@ -45,6 +46,7 @@ for architecture in "${architectures[@]}"; do
         ! on_bookworm || die "these programs would not start on Ubuntu 22.04 or RHEL 9 (docs/INSTALL.md)"
         say "warning: these packages are for systems as new as this one; those built on Debian 12 run on older ones too"
     fi
+    cp build/conclave-spark.jar "build/$preset"
     for format in "${formats[@]}"; do
         bash packaging/build.sh "build/$preset" "$out/conclave-$architecture.$format"
         say "made: $out/conclave-$architecture.$format"
