@@ -114,8 +114,9 @@ def endings(paths: list) -> set:
 def file_faults(path: str, text: str, files: set) -> list:
     comments = re.finditer(r"/\*.*?\*/", text, re.S) if path.endswith((".c", ".h")) else re.finditer(r"(?s).+", text)
     found = [(comment.start() + at.start(), at[1]) for comment in comments for at in FILE.finditer(comment[0])]
-    return [f"{path}:{line(text, at)}: there is no file {name}"
-            for at, name in found if name not in files and not re.search("[A-Z]{4}", name)]  # fuzz_NAME.c is none
+    saved = re.findall(r"\bas\s+`([\w.-]+)`:\n\n```", text)  # The page tells its reader to create these files.
+    return [f"{path}:{line(text, at)}: there is no file {name}" for at, name in found
+            if name not in files and name not in saved and not re.search("[A-Z]{4}", name)]  # fuzz_NAME.c is none
 
 
 def anchor(heading: str) -> str:

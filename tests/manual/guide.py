@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The blocks of a guide, and a user who types its commands from the top to the bottom, as they stand.
 
-A block has commands unless its fence says yaml, json or text, or it is a script that begins with #!. In a block that
-begins with a prompt, the lines without one are what is printed. A command goes on after a backslash, or inside single
-quotes."""
+A block has commands unless its fence says yaml, json, python or text, or it is a script that begins with #!. In a block
+that begins with a prompt, the lines without one are what is printed. A command goes on after a backslash, or inside
+single quotes."""
 
 import collections
 import pathlib
@@ -27,7 +27,7 @@ def text_of(page: str) -> str:
 
 
 def command_blocks(text: str) -> list[str]:
-    blocks = [block for kind, block in FENCE.findall(text) if kind not in ("yaml", "json", "text")]
+    blocks = [block for kind, block in FENCE.findall(text) if kind not in ("yaml", "json", "python", "text")]
     return [block for block in blocks if not block.lstrip().startswith("#!")]
 
 

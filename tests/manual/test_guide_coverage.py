@@ -28,6 +28,12 @@ TYPED_BY = {
 }
 # The sections that docker_and_ipv6.py types.
 DOCKER_SECTIONS = {"CLIENT-IMAGE.md": "Run the client", "FIREWALLS.md": "Share a host with Docker"}
+# The test that runs each section of DATA-TEAMS.md.
+EXAMPLES = {
+    "Spark": "campaigns/spark/test_spark.py",
+    "Dask": "submitters/test_submitters.py",
+    "Snakemake": "submitters/test_submitters.py",
+}
 FIREWALL_TEST = "containers/test_firewalls.py"
 # For each command: the test that runs it, and the call in that test.
 RUN_BY = {
@@ -92,6 +98,9 @@ def untyped_commands(page: str) -> set[str]:
     if heading := DOCKER_SECTIONS.get(page):
         assert f'commands_of("docs/{page}", "{heading}")' in source("integration/docker_and_ipv6.py")
         sections = [section for section in sections if not section.startswith(f"{heading}\n")]
+    if page == "DATA-TEAMS.md":
+        assert [title for title, test in EXAMPLES.items() if f'example("{title}")' not in source(test)] == []
+        sections = [section for section in sections if section.partition("\n")[0] not in EXAMPLES]
     return set(commands_of("\n".join(sections)))
 
 

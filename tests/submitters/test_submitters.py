@@ -8,6 +8,7 @@ import pathlib
 import shutil
 
 import pytest
+from data_teams import example
 from slurm_site import slurm_site
 
 HERE = pathlib.Path(__file__).parent
@@ -38,3 +39,10 @@ def test_snakemake(site):
     flags = "--executor slurm --jobs 3 --slurm-init-seconds-before-status-checks 2 --seconds-between-status-checks 2"
     site.run(f"snakemake {flags} --default-resources mem_mb=500 runtime=10", timeout=900)
     assert (site.home / "all.txt").read_text() == "1\n2\n"
+
+
+@pytest.mark.parametrize("section", [example("Dask"), example("Snakemake")], ids=["dask", "snakemake"])
+def test_the_guide_for_data_teams(site, section):
+    section.save(site.home)
+    assert site.run("".join(["set -e\n", *section.scripts]), timeout=900).stdout.endswith(section.output)
+    site.until("squeue --noheader", "")

@@ -13,11 +13,13 @@ snapshots) script=snapshots/consistency.py ;;
 restore-points | replica-losses | backups | log-repair) script=${1//-/_}.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;;
 resends) script=test_every_lost_response.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;; # It takes pytest's options.
 deployment-kills) script=test_deployment_kills.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;;
+spark) script=spark/test_spark.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;;
 *) script=campaign.py python=(python3 -B) arguments=("$@") ;;
 esac
 prepare_scripts "tests/campaigns/$script"
 bash tools/dev/deps.sh releases
 [ "${1:-}" != sites ] || bash tools/dev/deps.sh sites
+[ "${1:-}" != spark ] || bash tools/dev/deps.sh java integration
 if [ "${1:-}" = patch-day ]; then
     bash tools/dev/deps.sh tutorial
     bash tests/clients/install.sh --client=mesos-go
