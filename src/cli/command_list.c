@@ -17,7 +17,7 @@ static const char order[] =
     "compose up down ps ls logs exec run cp config images port stats top version create start stop restart kill rm "
     "scale wait build pull; "
     "import marathon; down; stack ls show history rollback run; exec; cp; forward; job run ls history; "
-    "batch run ls show tasks why wait logs hold release cancel retry rm; secret ls set show rm; "
+    "batch run ls show tasks why wait logs update hold release cancel retry rm; secret ls set show rm; "
     "image push ls rm prune df; volume ls show snapshot history restore move verify repair choose abandon save load "
     "give rm; "
     "reservation ls add release; status; doctor; bundle; upgrade apply check convert; import mesos; events; incidents; "

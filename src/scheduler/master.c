@@ -196,6 +196,9 @@ static void master_follow_effects(struct master *m, const struct command *comman
         m->parts.tallies.reports_invalid += m->outcome.code != OUTCOME_OK && !repeated;
     }
     agents_applied(m->parts.agents, &m->effects);
+    if (command->type == COMMAND_batch_change && command->message->batch_change->has_time_limit_ms &&
+        m->outcome.code == OUTCOME_OK)
+        agents_time_limits_changed(m->parts.agents);
     for (size_t i = 0; i < m->effects.count; i++)
         effect_follow(m, &m->effects.items[i], repeated);
 }

@@ -104,6 +104,7 @@ own-figures  200 GET    batches/1/tasks,batches/1/tasks/1
 own-file     200 POST   batches/1/release,batches/1/cancel
 own-file     200 POST   batches/1/lines {"first": 0, "lines": ["only-for-the-owner"]}
 own-inside   412 POST   batches/1/hold,batches/1/retry {"if_revision": 99}
+own-inside   412 POST   batches/1/update {"if_revision": 99, "max_running": 1}
 own-inside   412 DELETE batches/1 {"if_revision": 99}
 inside       404 POST   batches {"task": {"command": "true", "user": "$user", "x-role": "private"}, "after": [{"batch": 99}]}
 own-list     200 GET    secrets

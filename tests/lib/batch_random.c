@@ -102,6 +102,7 @@ static struct made random_put(struct draw *draw, const struct state *state, cons
     after.batch = other ? other->number : 0;
     after.condition = (Conclave__Batches__After__Condition)(1 + below(draw, 3));
     terms.has_no_requeue = terms.no_requeue = state_config(state)->level >= 5 && !terms.retries && terms.max_running;
+    terms.has_elastic = terms.elastic = state_config(state)->level >= 6 && kind % 2;
     uint8_t sealed[60] = {1};
     const bool has_identity = state_config(state)->level >= JOB_IDENTITY_LEVEL && kind % 2;
     const struct task *job = has_identity && other ? state_task(state, bits_next(&other->tasks, 0)) : NULL;
@@ -147,6 +148,10 @@ struct made batch_random(struct draw *draw, const struct state *state) {
     if (kind == 47 && state_config(state)->level >= 3)
         return MAKE(batch_change, .batch = batch->number, .what = (char *)"cancel", .n_indices = 2,
                     .indices = (uint32_t[]){1, 1 + below(draw, 5)});
+    if (kind == 46 && state_config(state)->level >= 6)
+        return MAKE(batch_change, .batch = batch->number, .what = (char *)"update", .has_time_limit_ms = true,
+                    .time_limit_ms = UINT64_C(1000) * below(draw, 3), .has_max_running = true,
+                    .max_running = batch->running / 2, .has_may_extend = true, .may_extend = batch->revision % 2);
     if (kind < 8) return MAKE(batch_change, .batch = batch->number, .what = (char *)changes[below(draw, 8)]);
     if (kind < 14) return MAKE(batch_sweep, .batch = batch->number);
     if (kind < 16 || batch_phase(batch) == BATCH_RECEIVING)

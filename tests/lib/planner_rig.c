@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "pool_judged.h"
 #include "pool_oracle.h"
+#include "scheduler/state/batches/batches.h"
 #include "wire/json.h"
 
 struct proposal {
@@ -218,7 +219,8 @@ void rig_tick(struct rig *rig) {
             pool_run(rig->pool);
         batch_queue_flush(rig->queue);
         longest_note(&rig->piece_us_max, begun_us);
-        if (rig->proposed.len / sizeof(struct proposal) < PLANNER_UNDER_WAY_MAX &&
+        if (rig->proposed.len / sizeof(struct proposal) <
+                (state_batch_count(rig->w.state) > 0 ? QUEUE_COMMANDS_MAX : PLANNER_UNDER_WAY_MAX) &&
             batch_queue_grants(rig->queue) < grants + QUEUE_STARTS_MAX)
             continue;
         proposals_commit(rig);

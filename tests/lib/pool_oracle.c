@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "scheduler/pool/private.h"
+#include "scheduler/state/batches/batches.h"
 #include "scheduler/state/domains.h"
 #include "scheduler/state/holdings.h"
 #include "scheduler/state/volumes/homes.h"
@@ -343,13 +344,23 @@ static bool lacks_guarantee(const struct pool *pool, uint32_t role) {
     return false;
 }
 
+/* What an elastic task has freed for a framework goes to it out of turn. */
+static bool may_have_yielded(const struct state *state, uint32_t role) {
+    for (const struct batch *b = NULL; (b = state_batch_next(state, b ? b->number : 0));)
+        if (b->elastic && b->launches > b->running && strcmp(batch_role(state, b), state_role(state, role)->name) != 0)
+            return true;
+    return false;
+}
+
 static const char *offer_fault(const struct pool *pool, const struct client *client, const struct machine *m,
                                const struct resources *offered, bool in_order, const struct resources *free_now) {
     const struct agent *agent = machine_agent(pool, m);
     if (!takes_tasks(pool, agent) || !resources_contains(free_now, offered)) return "that is not free";
     if (!leaf_could(pool, &client->node, agent, free_now, false)) return "it does not want that";
     if (!in_order)
-        return lacks_guarantee(pool, client->node.role) ? NULL : "it is not its turn, and its guarantee is met";
+        return lacks_guarantee(pool, client->node.role) || may_have_yielded(pool->view.state, client->node.role)
+                   ? NULL
+                   : "it is not its turn, and its guarantee is met";
     if (machine_reserver(&m->reservation))
         return machine_reserver(&m->reservation) == &client->request ? NULL : "the agent is reserved for another";
     for (const struct queue *q = pool->tree.all_nodes.next;

@@ -76,6 +76,7 @@
  *   too-many                running-uncounted
  *   gang_is_whole           gang-runs-on
  *   eviction_is_no_failure  eviction-fails
+ *   only_elastic_yields     all-elastic
  *   unfinished              waits-in-vain
  *
  *   agents_follow_schedule  schedule-unread
@@ -193,6 +194,7 @@
     X(WAITS_IN_VAIN, "waits-in-vain", "a batch waits for ever for one that has failed")                                \
     X(LOST_SUCCEEDS, "lost-succeeds", "an attempt that is lost counts as done")                                        \
     X(SHORT_RUN_DROPPED, "short-run-dropped", "a task that ends before it was seen running counts as not started")     \
+    X(ALL_ELASTIC, "all-elastic", "the pool takes every batch for an elastic one")                                     \
     X(EVICTION_FAILS, "eviction-fails", "an evicted attempt counts as a failure")                                      \
     X(GANG_RUNS_ON, "gang-runs-on", "the other members of a broken gang are not killed")                               \
     X(LEASE_FROM_ANSWER, "lease-from-answer", "an agent counts a lease from its arrival")                              \

@@ -45,7 +45,7 @@ maintenance ls;agent demand;batch ls;batch show sums;batch tasks sums;batch why 
 EXIT_COMMANDS = """nonsense;status --nonsense;status --master NOWHERE;ps nothing;task show nothing;run true;run false;run EXIT7;run -t 1 SLEEP
 task exec -n stays EXIT7;log grep no-such-text;log verify --data-dir NEW;log ls --export BACKUP;snapshot save BACKUP;config set level 0
 config get nonsense;config set history_tasks 1 --if 1.0;agent drain nothing;members remove 9;user rm nobody;logs web
-batch wait sums;batch run -q true;batch run -q false;batch show nothing;batch logs sums 1;batch rm later;secret rm shop_password
+batch wait sums;batch run -q true;batch run -q false;batch show nothing;batch update nothing --max-running 1;batch logs sums 1;batch rm later;secret rm shop_password
 secret show shop_password;stack show nothing;volume show nothing;volume rm data;volume save data NEW;volume save --live data NEW
 reservation add a1 team cpus:1000;reservation release a1 nobody;role set team --weight x;maintenance up nothing;rebalance web;bundle NEW"""
 
@@ -95,6 +95,7 @@ POST batches/2/hold {}
 POST batches/2/release {"if_revision": 999}
 POST batches/2/cancel {"if_revision": 999}
 POST batches/1/retry {"if_revision": 999}
+POST batches/2/update {"if_revision": 999, "max_running": 1}
 DELETE batches/1 {"if_revision": 999}
 POST volumes/999/move {}
 DELETE volumes/999 {}

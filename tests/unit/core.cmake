@@ -21,7 +21,7 @@ conclave_test(test_levels SOURCES test_levels.c ../../src/scheduler/state/level.
 target_compile_definitions(test_levels PRIVATE "CONCLAVE_LEVEL_MAX=(STATE_LEVEL_MAX + 1)")
 conclave_test(test_obligations SOURCES test_obligations.c LIBS conclave_state_world)
 conclave_test(test_obligations_world SOURCES test_obligations_world.c LIBS conclave_state_world)
-foreach(name IN ITEMS shares offers copies quota reserved batches gangs lending services random)
+foreach(name IN ITEMS shares offers copies quota reserved batches gangs lending elastic services random)
   # The oracle judges each offer, from between serve.c and the book.
   conclave_test(test_pool_${name} SOURCES test_pool_${name}.c ../lib/pool_judged.c LIBS conclave_state_world)
   target_link_options(test_pool_${name} PRIVATE "LINKER:--wrap=offer_make")

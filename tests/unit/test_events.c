@@ -173,6 +173,9 @@ static void a_batch_tells_each_change_of_its_phase_once(void **unused) {
     assert_string_equal(batch_changes(&m, "release"), "");
     has(batch_starts(&m, b, 0), "\"batch\":\"1\",\"state\":\"TASK_STAGING\"");
     has(batch_ends(&m, b, 0, TASK_FAILED), "Batch 1 failed: 1 of 1 task failed.");
+    has(EVENTS_OF(&m, batch_change, .batch = 1, .what = (char *)"update", .has_time_limit_ms = true,
+                  .time_limit_ms = 90000),
+        "Batch 1 was updated: time limit 90 s, concurrency limit none");
     has(batch_changes(&m, "retry"), "batch_retried");
     (void)batch_starts(&m, b, 0);
     has(batch_changes(&m, "cancel"), "batch_cancelling");

@@ -290,6 +290,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     role->cpu_binding = role->multi_node = true;
     role->identity = JOB_IDENTITY_JOB;
     ((struct principal *)record_put(w.state, RECORD_PRINCIPAL, ++w.state->principal_last))->batches_revoked = 1;
+    role->elastic = true;
     text_set(&role->guarantee, "cpus:1");
     text_set(&role->limit, "cpus:2");
     text_set(&role->mounts, "nfs:files");

@@ -45,7 +45,7 @@ SERVICES += ["flees-anywhere", "address-lowest", "report-unseen"]
 SERVICES += ["old-run-counts", "failed-run-counts", "health-unawaited", "restart-held"]
 HUNT_BATCHES = [("g", 3, 2), ("g", 5, 1)]
 BATCHES = {"index-unawaited", "hold-ignored", "running-uncounted", "waits-in-vain", "lost-succeeds",
-           "short-run-dropped", "eviction-fails", "gang-runs-on"}
+           "short-run-dropped", "eviction-fails", "gang-runs-on", "all-elastic"}
 HUNT_LEASES = [("h", 3, 2), ("h", 5, 1)]
 LEASES = {"lease-from-answer", "lease-unconfirmed", "lease-forgotten", "lease-same-rates", "lease-after-end",
           "lease-with-grace", "lock-ignored", "lock-with-agent", "lock-with-service", "restore-unawaited"}

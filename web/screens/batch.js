@@ -16,7 +16,7 @@ import { EventCard } from '../parts/events.js';
  * @typedef {{cause: string, count: number, indices: string, left_out: number, examples?: Attempt[]}} Failure
  * @typedef {Brief & {array?: string, resources?: string, time_limit_ms?: number, retries?: number,
  *   max_running?: number, after?: {batch: number, condition: string}[], failures?: Failure[], lost?: Attempt[],
- *   no_requeue?: boolean}} Whole
+ *   no_requeue?: boolean, elastic?: boolean}} Whole
  */
 
 const RUNNING_SHOWN = 10;
@@ -67,6 +67,7 @@ const Terms = ({ batch }) => html`
       Retries: batch.retries,
       'Max concurrent tasks': batch.max_running,
       Priority: batch.priority,
+      Elastic: batch.elastic && 'yields to the fair shares of other roles',
       After: batch.after?.length
         && batch.after.map((one) => html`<a href=${batchLink(one.batch)}>${one.batch} (${one.condition})</a> `),
       Role: batch.role,

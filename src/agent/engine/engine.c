@@ -496,6 +496,11 @@ void engine_kill(struct engine *e, const struct launch_key *key, uint64_t grace_
         lifecycle_kill(e->lifecycle, task, grace_ms);
 }
 
+void engine_time_limit_set(struct engine *e, const struct launch_key *key, uint64_t limit_ms) {
+    struct instance *task = task_table_find(e->tasks, key);
+    if (task && task->workload.batch) lifecycle_time_limit_set(e->lifecycle, task, limit_ms);
+}
+
 void engine_ack(struct engine *e, const struct launch_key *key, const uint8_t uuid[16]) {
     static const uint8_t everything[16];
     struct instance *task = task_table_find(e->tasks, key);
@@ -609,7 +614,8 @@ static int on_resumed(void *ctx, const char *path, const struct launch_task *lau
     task->cpu_mask = container_dir_cpu_mask(e->store->work_fd, path);
     task->updates = *updates;
     updates_init(updates);
-    (void)describe(task, launched);           /* if memory runs out, the task runs on with fewer details */
+    (void)describe(task, launched); /* if memory runs out, the task runs on with fewer details */
+    if (launched->batch) container_dir_time_limit(e->store->work_fd, path, &task->completion_ms);
     (void)volumes_claimed(e, task, launched); /* without memory, its shim's locks still tell */
     if (e->options.fabric) fabric_task_add(e->options.fabric, task, launched);
     if (!executors_resume(e->executors, task, launched)) lifecycle_resume(e->lifecycle, task);

@@ -96,6 +96,8 @@ void engine_masters_set(struct engine *e, char *const *masters, size_t n);
 /* Kills the task. An unknown launch is reported as TASK_KILLED and can no longer start. A `grace_ms` of UINT64_MAX
  * selects the task's own grace period. */
 void engine_kill(struct engine *e, const struct launch_key *key, uint64_t grace_ms);
+/* Replaces the time limit of a live task; 0 removes it. An unknown launch is ignored. */
+void engine_time_limit_set(struct engine *e, const struct launch_key *key, uint64_t limit_ms);
 /* Takes the leader's restart policy for a copy, with the secrets that preceded it (lifecycle/local_restart.h). */
 void engine_restart_allow(struct engine *e, const struct launch_key *key, const struct restart_policy *policy,
                           uint32_t failures);

@@ -107,6 +107,17 @@ void lifecycle_kill_because(struct lifecycle *l, struct instance *task, uint64_t
     end(l, task, &kill);
 }
 
+void lifecycle_time_limit_set(struct lifecycle *l, struct instance *task, uint64_t limit_ms) {
+    struct err err = {0};
+    if (task->workload.state == WORKLOAD_ENDED || !task->path || task->completion_ms == limit_ms) return;
+    if (container_dir_time_limit_write(l->options.store->work_fd, task->path, limit_ms, &err))
+        log_event(LOG_WARN, "time_limit_unsaved", "task=%s %s; an agent restart would restore the old limit",
+                  task->key.task_id, err.text);
+    log_event(LOG_INFO, "task_time_limit", "task=%s limit_ms=%" PRIu64, task->key.task_id, limit_ms);
+    task->completion_ms = limit_ms;
+    supervise(l, task);
+}
+
 void lifecycle_kill(struct lifecycle *l, struct instance *task, uint64_t grace_ms) {
     /* The leader kills a halting copy to replace it, and takes its clients for gone. */
     if (task->workload.kill == KILL_HALT && grace_ms == UINT64_MAX) return;

@@ -67,6 +67,8 @@ void lifecycle_kill_for_disk(struct lifecycle *l, struct instance *task, const c
 /* Ends a live task because of a halt, unless it is being killed already. A copy leaves discovery first; if it `drains`,
  * its stop signal waits for its clients. */
 void lifecycle_halt(struct lifecycle *l, struct instance *task, enum halt halt, uint64_t grace_ms, bool drains);
+/* Replaces the task's time limit, also for later agent processes. A limit that has passed stops the task at once. */
+void lifecycle_time_limit_set(struct lifecycle *l, struct instance *task, uint64_t limit_ms);
 /* Lets the executor's sandbox take so many bytes more than its own disk. The limit never shrinks. */
 void lifecycle_grow_disk(struct lifecycle *l, struct instance *executor, uint64_t bytes);
 /* Each second. `hurry`: the disk will be full soon. */

@@ -179,6 +179,7 @@ int hello_make(const struct agent_profile *profile, const struct store *store, c
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__KEEPS_IMAGES | CONCLAVE__LINK__CAPABILITY__KEEPS_POINTS;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__PREPULLS | CONCLAVE__LINK__CAPABILITY__CHECKS_STARTS;
     hello.capabilities |= CONCLAVE__LINK__CAPABILITY__SERVES_PROXY | CONCLAVE__LINK__CAPABILITY__GIVES_IDENTITY;
+    hello.capabilities |= CONCLAVE__LINK__CAPABILITY__CHANGES_TIME_LIMITS;
     if (profile->runs_host_steps) hello.capabilities |= CONCLAVE__LINK__CAPABILITY__RUNS_HOST_STEPS;
     if (profile->runs_drills) hello.capabilities |= CONCLAVE__LINK__CAPABILITY__RUNS_DRILLS;
     hello.has_ephemeral = hello.ephemeral = profile->ephemeral;

@@ -46,17 +46,29 @@ static void ack_take(struct master_link *masters, struct engine *engine, const C
     engine_ack(engine, &key, ack->uuid.data);
 }
 
+static void time_limit_take(struct master_link *masters, struct engine *engine,
+                            const Conclave__Link__TimeLimit *order) {
+    if (!master_link_obeys(masters, order->fence)) return;
+    struct launch_key key = key_of(order->framework_id, order->task_id, order->launch);
+    engine_time_limit_set(engine, &key, order->limit_ms);
+}
+
+static const ProtobufCMessageDescriptor *small_descriptor(uint16_t type) {
+    if (type == FRAME(KILL)) return &conclave__link__kill__descriptor;
+    return type == FRAME(ACK) ? &conclave__link__ack__descriptor : &conclave__link__time_limit__descriptor;
+}
+
 /* Orders about a task that is known: small, and done with when they have been read. */
 static int small_take(struct master_link *masters, struct engine *engine, uint16_t type, const uint8_t *payload,
                       size_t len, struct err *err) {
     struct arena arena;
     ProtobufCMessage *message;
-    const ProtobufCMessageDescriptor *descriptor =
-        type == FRAME(KILL) ? &conclave__link__kill__descriptor : &conclave__link__ack__descriptor;
     arena_init(&arena, ARENA_BYTES_MAX);
-    int rc = protobuf_parse(descriptor, payload, len, 0, &arena, &message, err);
+    int rc = protobuf_parse(small_descriptor(type), payload, len, 0, &arena, &message, err);
     if (rc == 0 && type == FRAME(KILL)) kill_take(masters, engine, (const Conclave__Link__Kill *)message);
     if (rc == 0 && type == FRAME(ACK)) ack_take(masters, engine, (const Conclave__Link__Ack *)message);
+    if (rc == 0 && type == FRAME(TIME_LIMIT))
+        time_limit_take(masters, engine, (const Conclave__Link__TimeLimit *)message);
     arena_done(&arena);
     return rc;
 }
@@ -75,7 +87,8 @@ int order_take(struct master_link *masters, struct engine *engine, uint16_t type
                struct err *err) {
     if (type == FRAME(LAUNCH)) return launch_take(masters, engine, payload, len, err);
     if (type == FRAME(SECRETS)) return engine_secrets(engine, payload, len, err);
-    if (type == FRAME(KILL) || type == FRAME(ACK)) return small_take(masters, engine, type, payload, len, err);
+    if (type == FRAME(KILL) || type == FRAME(ACK) || type == FRAME(TIME_LIMIT))
+        return small_take(masters, engine, type, payload, len, err);
     if (type == FRAME(EXECUTOR_MESSAGE)) return message_take(engine, payload, len, err);
     return 0;
 }

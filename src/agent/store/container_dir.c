@@ -198,6 +198,20 @@ int container_dir_gpus_write(int work_fd, const char *path, uint64_t cards, stru
     return cards ? container_dir_text_write(work_fd, path, "cards", text, err) : 0;
 }
 
+int container_dir_time_limit_write(int work_fd, const char *path, uint64_t limit_ms, struct err *err) {
+    char text[24];
+    (void)snprintf(text, sizeof text, "%llu", (unsigned long long)limit_ms);
+    return container_dir_text_write(work_fd, path, "time-limit", text, err);
+}
+
+void container_dir_time_limit(int work_fd, const char *path, uint64_t *limit_ms) {
+    char text[24];
+    uint64_t saved_ms;
+    if (container_dir_text(work_fd, path, "time-limit", text, sizeof text) == 0 &&
+        number_parse(text, strlen(text), UINT64_MAX, &saved_ms))
+        *limit_ms = saved_ms;
+}
+
 uint64_t container_dir_gpus(int work_fd, const char *path) {
     char text[24];
     uint64_t cards;

@@ -12,6 +12,7 @@
  *   holder   its shim's process, if it has named volumes     agent (holder.h)
  *   lease    until when it may run, if it is exclusive       agent (lease_file.h)
  *   restart  its restart policy, if it is a ready copy       agent (lifecycle/restart_files.h)
+ *   time-limit  its time limit, if the leader has changed it  agent
  *   tasks/   a directory for each task                       agent (task_dir.h)
  *
  * A container that needs preparing has further files (preparer.h).
@@ -60,6 +61,10 @@ uint64_t container_dir_gpus(int work_fd, const char *path);
 /* The CPUs that it is bound to. The empty set has no file. */
 int container_dir_cpu_mask_write(int work_fd, const char *path, const struct cpu_mask *mask, struct err *err);
 struct cpu_mask container_dir_cpu_mask(int work_fd, const char *path);
+
+/* The time limit that replaces the one in `launch`; 0 is no limit. Without the file, *limit_ms stays as it is. */
+int container_dir_time_limit_write(int work_fd, const char *path, uint64_t limit_ms, struct err *err);
+void container_dir_time_limit(int work_fd, const char *path, uint64_t *limit_ms);
 
 /* Lets the container run until that time of clock_boot_ms. */
 int container_dir_lease_write(int work_fd, const char *path, uint64_t until_ms, struct err *err);

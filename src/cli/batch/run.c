@@ -35,6 +35,7 @@ struct run {
     struct service_flags flags;
     struct batch_waiting waiting;
     bool detach, script, no_requeue;
+    bool elastic, no_elastic;
     bool no_requeue_required; /* The flag is on the command line, and not only in the script. */
     const char *array, *lines_path, *time, *priority, *export;
     const char *identity;
@@ -71,6 +72,10 @@ static bool run_read(struct run *r, int argc, char **argv, int *ret_exit) {
          "number of times to retry a failed task (default: 0)"},
         {"no-requeue", FLAG_BOOL, &r->no_requeue, 0, 0, false, "",
          "fail a task that is lost or evicted instead of running it again"},
+        {"elastic", FLAG_BOOL, &r->elastic, 0, 0, false, "",
+         "let waiting work of other roles evict tasks while the role exceeds its fair share"},
+        {"no-elastic", FLAG_BOOL, &r->no_elastic, 0, 0, false, "",
+         "do not make the batch elastic, even if that is the role's default"},
         {"max-running", FLAG_U64, &r->max_running, 1, BATCH_TASKS_MAX, false, "N",
          "maximum number of concurrent tasks (default: as many as fit)"},
         {"priority", FLAG_STRING, &r->priority, 1, 40, false, "N",
@@ -215,6 +220,10 @@ static int numbers_read(const struct run *r, Conclave__Batches__Terms *t, struct
     t->has_retries = (t->retries = (uint32_t)r->retries) != 0;
     t->has_max_running = (t->max_running = (uint32_t)r->max_running) != 0;
     t->has_no_requeue = t->no_requeue = r->no_requeue;
+    t->has_elastic = r->elastic || r->no_elastic;
+    t->elastic = r->elastic;
+    if (r->elastic && r->no_elastic)
+        return err_set(err, ERR_INVALID, "--elastic and --no-elastic cannot be combined; specify only one");
     t->has_time_limit_ms = r->time != NULL;
     if (r->time && !duration_parse(r->time, &t->time_limit_ms) && !compose_time_read(r->time, &t->time_limit_ms))
         return err_set(err, ERR_INVALID, "--time: invalid duration '%s'; include a unit, as in 90s, 1h30m or 2d",

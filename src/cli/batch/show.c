@@ -116,6 +116,7 @@ static void terms_print(struct batch_client *c, const Batch *b) {
     if (b->resources) say("each task  %s", b->resources);
     if (b->has_time_limit_ms) say("limit      %s for an attempt", compose_time_text(b->time_limit_ms, figure));
     if (b->no_requeue) say("requeue    never");
+    if (b->elastic) say("elastic    yields to the fair shares of other roles");
     if (b->retries) say("retries    %" PRIu32, b->retries);
     if (b->max_running) say("at once    %" PRIu32, b->max_running);
     for (size_t i = 0; i < b->n_after; i++)

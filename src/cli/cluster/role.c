@@ -97,6 +97,8 @@ static void roles_print(const struct options *o, const Conclave__Roles__Roles *l
         (void)printf("\nThe default identity of its batches is %s.\n", list->roles[0]->identity);
     if (one && list->roles[0]->multi_node)
         (void)puts("\nMulti-node jobs are on: a Slurm job gets one machine for each node that it requests.");
+    if (one && list->roles[0]->elastic)
+        (void)puts("\nIts batches are elastic by default: they yield to the fair shares of other roles.");
     if (one && list->roles[0]->snapshot_bytes)
         (void)printf("\nIts volume snapshots use %s.\n", size_text(list->roles[0]->snapshot_bytes, (char[24]){0}));
     if (one) waiters_print(list);

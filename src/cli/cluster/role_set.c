@@ -120,6 +120,10 @@ static int terms_send(const struct options *o, Conclave__Roles__Terms *terms, bo
         terms->has_multi_node = false;
         rc = terms_post(o, terms, force, &err);
     }
+    if (rc == ERR_INVALID && terms->has_elastic && !terms->elastic) { /* Older masters reject the key. */
+        terms->has_elastic = false;
+        rc = terms_post(o, terms, force, &err);
+    }
     if (rc == ERR_INVALID && terms->has_cpu_binding && !terms->cpu_binding) { /* Older masters reject the key. */
         terms->has_cpu_binding = false;
         rc = terms_post(o, terms, force, &err);
@@ -153,7 +157,7 @@ int role_set_main(int argc, char **argv) {
     struct options o = {0};
     static struct flag_list guarantees, limits, mounts;
     static char guarantee_scratch[LIST_BYTES], limit_scratch[LIST_BYTES], mounts_scratch[LIST_BYTES];
-    const char *identity = NULL;
+    const char *identity = NULL, *elastic = NULL;
     const char *weight = NULL, *guarantee = NULL, *limit = NULL, *cpu_binding = NULL, *multi_node = NULL;
     uint64_t services = NOT_GIVEN, copies = NOT_GIVEN, volumes = NOT_GIVEN, image_mb = NOT_GIVEN;
     bool force = false;
@@ -180,22 +184,26 @@ int role_set_main(int argc, char **argv) {
          "credential for batches that do not choose one: none, job or submit (default: none)"},
         {"multi-node", FLAG_STRING, &multi_node, 1, 40, false, "on|off",
          "spread a Slurm job over its nodes even if it fits on one machine (default: off)"},
+        {"elastic", FLAG_STRING, &elastic, 1, 40, false, "on|off",
+         "make new batches elastic, unless they use --no-requeue (default: off)"},
         {"force", FLAG_BOOL, &force, .help = "allow a limit below current usage or a guarantee above cluster capacity"},
         {0}};
     Conclave__Roles__Terms terms = CONCLAVE__ROLES__TERMS__INIT;
     struct err err = {0};
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
-    /* That variable is meant for the submissions of this user, and must not change a role by accident. */
+    /* These variables are meant for the submissions of this user, and must not change a role by accident. */
     if (identity == getenv("CONCLAVE_IDENTITY")) identity = NULL;
+    if (elastic == getenv("CONCLAVE_ELASTIC")) elastic = NULL;
     if (weight_check(weight, &terms, &err) || identity_check(identity, &terms, &err) ||
         switch_check("cpu-binding", cpu_binding, &terms.has_cpu_binding, &terms.cpu_binding, &err) ||
         switch_check("multi-node", multi_node, &terms.has_multi_node, &terms.multi_node, &err) ||
+        switch_check("elastic", elastic, &terms.has_elastic, &terms.elastic, &err) ||
         amounts_check("guarantee", &guarantees, guarantee_scratch, &guarantee, &err) ||
         amounts_check("limit", &limits, limit_scratch, &limit, &err) ||
         mounts_check(&mounts, mounts_scratch, &terms.mounts, &err))
         return usage_error(&err);
-    if (!weight && !identity && !guarantee && !limit && !terms.mounts && !cpu_binding && !multi_node &&
+    if (!weight && !identity && !guarantee && !limit && !terms.mounts && !cpu_binding && !multi_node && !elastic &&
         (services & copies & volumes & image_mb) == NOT_GIVEN) {
         (void)err_set(&err, ERR_INVALID, "specify at least one setting, such as --weight, --guarantee or --limit");
         return usage_error(&err);
@@ -222,6 +230,6 @@ int role_reset_main(int argc, char **argv) {
     terms.guarantee = terms.limit = terms.mounts = terms.identity = (char *)"";
     terms.has_weight = terms.has_max_services = terms.has_max_copies = terms.has_max_volumes = terms.has_max_image_mb =
         true;
-    terms.has_cpu_binding = terms.has_multi_node = true;
+    terms.has_cpu_binding = terms.has_multi_node = terms.has_elastic = true;
     return terms_send(&o, &terms, false);
 }

@@ -407,6 +407,7 @@ static void link_serve(struct agents *a, struct agent_link *l) {
     if (due & (DUE_IMAGES | DUE_NAMES)) agents_images_serve(a, l); /* The second follows any new configuration. */
     if (due & (DUE_NETWORKS | DUE_PING)) agents_key_serve(a, l);
     if (due & (DUE_NETWORKS | DUE_PING)) agents_networks_serve(a, l);
+    if (due & DUE_TIME_LIMITS) agents_time_limits_serve(a, l);
     if (due & DUE_PING) agents_volumes_drain(a, l);
     if (due & DUE_PING) agents_certificate_remind(a, l);
     if (due & DUE_PING) agents_storage_serve(a, l);
@@ -429,6 +430,7 @@ static void on_turn(uv_timer_t *timer) {
         CHECK_MAGIC(l, AGENT_LINK_MAGIC);
         bool had_hello = l->state == LINK_WAITING;
         if ((l->due & (DUE_IMAGES | DUE_NAMES)) && l->images.keeps) work -= 10; /* for the walk over all images */
+        if (l->due & DUE_TIME_LIMITS) work -= work_of(a, l, true);              /* for the walk over its tasks */
         link_serve(a, l);
         work -= work_of(a, l, had_hello);
     }
@@ -465,6 +467,10 @@ void agents_leader_changed(struct agents *a) {
 
 void agents_members_changed(struct agents *a) {
     all_due(a, DUE_MEMBERS | DUE_VOLUMES); /* The inventory says whether an agent is on a master's host. */
+}
+
+void agents_time_limits_changed(struct agents *a) {
+    all_due(a, DUE_TIME_LIMITS);
 }
 
 void agents_names_changed(struct agents *a) {

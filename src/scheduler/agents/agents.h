@@ -91,6 +91,12 @@ uint32_t agents_brake_release(struct agents *a);
  * mark that must come before. */
 void agents_mark_if_overdue(struct agents *a, const char *agent_id);
 
+struct batch;
+/* A batch has a new time limit, which the agents of its running tasks must get. */
+void agents_time_limits_changed(struct agents *a);
+/* Returns a connected agent that runs a task of the batch and is too old to change its time limit, or NULL. */
+const struct agent *agents_with_fixed_time_limit(struct agents *a, const struct batch *batch);
+
 /* Each sends one order. Without a welcomed link it is dropped: the state still owes it, and the next Hello settles
  * that. */
 void agents_send_launch(struct agents *a, const struct task *task);

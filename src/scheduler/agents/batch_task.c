@@ -34,6 +34,7 @@ struct split { /* a packed message around one of its fields */
 
 struct batch_template {
     uint64_t batch; /* 0: it serves no further task */
+    uint64_t time_limit_ms;
     struct resources taken;
     struct arena arena;
     struct bytes before_ids;
@@ -158,7 +159,7 @@ static struct bytes common_pack(const struct state *state, const struct task *ta
     label_add(arena, info, of.batch);
     info->kill_policy = checked(ARENA_MESSAGE(arena, Mesos__V1__KillPolicy, MESOS__V1__KILL_POLICY__INIT));
     info->kill_policy->grace_period = duration_of(arena, of.batch->policy.stop_grace_ms);
-    if (terms->has_time_limit_ms) info->max_completion_time = duration_of(arena, terms->time_limit_ms);
+    if (batch_time_limit_ms(of.batch)) info->max_completion_time = duration_of(arena, batch_time_limit_ms(of.batch));
     uint8_t *data = checked(arena_alloc(arena, mesos__v1__task_info__get_packed_size(info)));
     return (struct bytes){data, mesos__v1__task_info__pack(info, data)};
 }
@@ -179,17 +180,19 @@ static struct split split_at(struct bytes message, uint8_t key) {
                           .after = {message.data + end, message.len - end}};
 }
 
-/* The terms of a batch never change, and its number is not used again. A member of a gang has more of its own. */
+/* Only the time limit of a batch changes, and its number is not used again. A member of a gang has more of its own. */
 static void template_fit(struct batch_template *cached, const struct state *state, const struct batch *batch,
                          const struct task *task) {
     struct resources taken = task_resources(task);
-    if (cached->batch != batch->number || !resources_equal(&cached->taken, &taken)) {
+    if (cached->batch != batch->number || cached->time_limit_ms != batch_time_limit_ms(batch) ||
+        !resources_equal(&cached->taken, &taken)) {
         arena_done(&cached->arena);
         const struct split id = split_at(common_pack(state, task, &taken, &cached->arena), KEY_TASK_ID);
         cached->before_ids = id.before;
         cached->command = split_at(split_at(id.after, KEY_AGENT_ID).after, KEY_COMMAND);
         cached->environment = split_at(cached->command.content, KEY_ENVIRONMENT);
         cached->batch = batch->parsed->gang ? 0 : batch->number;
+        cached->time_limit_ms = batch_time_limit_ms(batch);
         resources_copy(&cached->taken, &taken);
     }
     resources_done(&taken);

@@ -23,6 +23,7 @@
  *   networks.c   the views of networks that an agent holds, and is sent
  *   leases.c     the leases of exclusive copies are granted, and found to have ended
  *   restart_policies.c  the policies by which agents restart copies without a leader
+ *   time_limits.c  the time limits that change while their tasks run
  *   census.c     what alarms and metrics count over all agents
  *   absent.c     what time does to agents: those that stay away, and drained ones
  *   machine_probes.c  whether the machine of a silent agent is down
@@ -103,9 +104,10 @@ enum due {
     DUE_MEMBERS = 4, /* who the masters are */
     DUE_NAMES = 8,   /* the configuration's http_names */
     DUE_PING = 16,
-    DUE_NETWORKS = 1024, /* what the state should say of its blocks: agents_networks_serve */
-    DUE_IMAGES = 64,     /* which pushed images it keeps: agents_images_serve */
-    DUE_VOLUMES = 32     /* what follows from its volumes: agents_volumes_serve */
+    DUE_TIME_LIMITS = 2048, /* the updated time limits of its tasks: agents_time_limits_serve */
+    DUE_NETWORKS = 1024,    /* what the state should say of its blocks: agents_networks_serve */
+    DUE_IMAGES = 64,        /* which pushed images it keeps: agents_images_serve */
+    DUE_VOLUMES = 32        /* what follows from its volumes: agents_volumes_serve */
 };
 
 struct link_volumes {  /* of volumes.c, for one Welcome */
@@ -713,6 +715,11 @@ void agents_identity_alarms(const struct agents *a, const struct agents_census *
 
 /* Whether the agent has not followed a change of the CA yet. */
 bool agents_certificate_behind(const struct agents *a, const struct agent_link *l);
+
+/* ---- time_limits.c ---- */
+
+/* Sends the time limit of each of the agent's tasks whose batch has had an update of it. */
+void agents_time_limits_serve(struct agents *a, struct agent_link *l);
 
 /* ---- twins.c ---- */
 

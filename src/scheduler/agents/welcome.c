@@ -77,6 +77,7 @@ void agents_merge(struct agents *a, struct agent_link *l, Conclave__Link__TaskKe
     if (agent && rows)
         merge_agent_tasks(a->lead->state, agent, rows, rows_from_keys(keys, n, rows), merge_verdict_follow, &merge);
     free(rows);
+    agents_time_limits_serve(a, l);
     if (merge.refused) link_close(l->link); /* its next Hello merges again */
 }
 
@@ -232,6 +233,7 @@ static void link_welcome(struct agents *a, struct agent_link *l, const Conclave_
     if (l->merging) agents_list_ask(a, l);
     for (const struct queue *q = agent->tasks.next; !l->merging && q != &agent->tasks; q = q->next)
         agents_send_kill(a, QUEUE_ENTRY(q, struct task, on_agent));
+    agents_time_limits_serve(a, l);
     a->lead->listener.on_agent_ready(a->lead->listener.ctx, l->agent);
 }
 

@@ -228,6 +228,9 @@ void serve_update_roles(struct call *call) {
             from->cpu_binding || (from->has_cpu_binding && state_config(call->lead->state)->level >= CPU_BINDING_LEVEL);
         if (from->identity && (*from->identity || state_config(call->lead->state)->level >= JOB_IDENTITY_LEVEL))
             to->identity = from->identity;
+        to->elastic = from->elastic;
+        to->has_elastic =
+            from->elastic || (from->has_elastic && state_config(call->lead->state)->level >= ELASTIC_LEVEL);
         to->has_weight_milli = from->has_weight;
         if (from->weight != 0) rc = weight_read(from->weight, to, &err);
     }

@@ -39,6 +39,7 @@ static const struct {
     {API_retry_batch, JOB_IDENTITY_SUBMIT},
     {API_delete_batch, JOB_IDENTITY_SUBMIT},
     {API_count_fitting_agents, JOB_IDENTITY_SUBMIT},
+    {API_update_batch, JOB_IDENTITY_SUBMIT},
 };
 
 bool job_may_use(const struct caller *job, const struct api_operation *operation, struct refusal *ret_refusal) {

@@ -183,6 +183,9 @@ static void metrics_pool(const struct metrics *m, const struct master_parts *par
         (double)pool.reserved_machines);
     put(m, "conclave_pool_rooms", NULL, "gauge", "resource reservations held for replacement service copies",
         (double)pool.slot_reservations);
+    put(m, "conclave_pool_fair_share_evictions_total", NULL, "counter",
+        "tasks of elastic batches that this master has evicted for another role's fair share",
+        (double)pool.share_evictions);
     put(m, "conclave_pool_repairs_total", NULL, "counter",
         "missed offers and task launches detected by the periodic scheduler audit", (double)pool.repairs);
 }
@@ -230,7 +233,7 @@ static void metrics_stacks(const struct metrics *m, const struct state *state) {
 
 struct batch_sums {
     uint32_t phases[BATCH_CANCELLED + 1];
-    uint64_t waiting, running, succeeded, failed, failures, evictions, losses, input_bytes;
+    uint64_t waiting, running, elastic, succeeded, failed, failures, evictions, losses, input_bytes;
 };
 
 static struct batch_sums batches_sum(const struct state *state) {
@@ -240,6 +243,7 @@ static struct batch_sums batches_sum(const struct state *state) {
         s.phases[batch_phase(b)]++;
         s.waiting += batch_has_ended(b) ? 0 : batch_waiting(b);
         s.running += b->running;
+        s.elastic += b->elastic ? b->running : 0;
         s.succeeded += b->succeeded;
         s.failed += b->failed;
         s.failures += b->failures;
@@ -268,6 +272,7 @@ static void metrics_batches(const struct metrics *m, const struct state *state) 
         (double)s.failures);
     put(m, "conclave_batch_attempts{end=\"evicted\"}", NULL, NULL, NULL, (double)s.evictions);
     put(m, "conclave_batch_attempts{end=\"lost\"}", NULL, NULL, NULL, (double)s.losses);
+    put(m, "conclave_batch_elastic_tasks", NULL, "gauge", "running tasks of elastic batches", (double)s.elastic);
     put(m, "conclave_batch_input_bytes", NULL, "gauge", "size of the batch input stored in the cluster state",
         (double)s.input_bytes);
 }

@@ -23,6 +23,7 @@ struct draft {
     uint32_t weight_milli, max_image_mb, counts[QUOTA_COUNTS];
     bool cpu_binding, multi_node;
     uint32_t identity;
+    bool elastic;
     /* For each of the plan's names, its place in the guarantee and in the limit, from 1; 0: it is not there. */
     uint8_t in_guarantee[QUOTA_NAMES_MAX], in_limit[QUOTA_NAMES_MAX];
     struct draft *above; /* the nearest among the drafts */
@@ -45,7 +46,7 @@ struct plan {
 static bool draft_is_set(const struct draft *d) {
     return d->weight_milli || d->quota->guarantee.count || d->quota->limit.count || d->counts[COUNT_SERVICES] ||
            d->counts[COUNT_COPIES] || d->counts[COUNT_VOLUMES] || *d->mounts || d->max_image_mb || d->identity ||
-           d->cpu_binding || d->multi_node;
+           d->cpu_binding || d->multi_node || d->elastic;
 }
 
 /* ---- the drafts ---- */
@@ -58,6 +59,7 @@ static struct draft draft_of(const struct role *role) {
                           .cpu_binding = role->cpu_binding,
                           .identity = role->identity,
                           .multi_node = role->multi_node,
+                          .elastic = role->elastic,
                           .weight_milli = role->weight_milli,
                           .counts = {role->max_services, role->max_copies, role->max_volumes}};
 }
@@ -89,6 +91,7 @@ static enum outcome_code terms_read(struct plan *p, const Conclave__Log__RoleTer
     if (t->identity) d->identity = job_identity_parse(t->identity);
     if (t->identity && *t->identity && !d->identity)
         return apply_refuse(p->a, "Invalid identity '%.20s': must be " JOB_IDENTITY_CHOICES, t->identity);
+    if (t->has_elastic) d->elastic = t->elastic;
     if (d->weight_milli > WEIGHT_MAX) return apply_refuse(p->a, "The weight of %.60s must not exceed 1000000", t->role);
     if (t->guarantee && resources_amounts_parse(t->guarantee, &own->guarantee, &err))
         return apply_refuse(p->a, "Guarantee for %.40s: %.100s", t->role, err.text);
@@ -293,7 +296,7 @@ static bool draft_write(struct state *state, const struct draft *d, struct role 
     if (before.weight_milli == d->weight_milli && before.identity == d->identity &&
         before.max_image_mb == d->max_image_mb && !memcmp(before.counts, d->counts, sizeof d->counts) &&
         !strcmp(role->guarantee, guarantee) && !strcmp(role->limit, limit) && !strcmp(role->mounts, d->mounts) &&
-        before.cpu_binding == d->cpu_binding && before.multi_node == d->multi_node)
+        before.cpu_binding == d->cpu_binding && before.multi_node == d->multi_node && before.elastic == d->elastic)
         return false;
     role_touch(state, role);
     role->weight_milli = d->weight_milli;
@@ -304,6 +307,7 @@ static bool draft_write(struct state *state, const struct draft *d, struct role 
     role->multi_node = d->multi_node;
     role->cpu_binding = d->cpu_binding;
     role->identity = d->identity;
+    role->elastic = d->elastic;
     text_set(&role->guarantee, guarantee);
     text_set(&role->limit, limit);
     if (d->terms->mounts) text_set(&role->mounts, d->terms->mounts);

@@ -82,6 +82,7 @@
     X(batch_held, false, "Batch $b is held, and starts no further tasks")                                              \
     X(batch_released, false, "Batch $b was released from hold")                                                        \
     X(batch_retried, false, "Batch $b is being retried")                                                               \
+    X(batch_updated, false, "Batch $b was updated$:")                                                                  \
     X(batch_cancelling, false, "Batch $b is being cancelled")                                                          \
     X(batch_cancelled, false, "Batch $b was cancelled$:")                                                              \
     X(batch_succeeded, false, "Batch $b succeeded$:")                                                                  \

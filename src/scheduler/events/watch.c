@@ -88,6 +88,8 @@ static const char *stop_reason(const struct state *state, const struct slot *slo
 static const char *kill_reason(const struct state *state, const struct task *task, const Conclave__Log__Command *c) {
     const struct slot *slot =
         c->service_step || c->job_run || c->job_trigger ? state_slot_of_task(state, task->number) : NULL;
+    for (size_t i = 0; c->task_evict && i < c->task_evict->n_for_share; i++)
+        if (c->task_evict->for_share[i] == task->number) return "it is elastic, and another role needs its fair share";
     if (c->task_evict) return "its borrowed resources are being reclaimed";
     if (c->agent_evict) return "its machine's drain deadline has passed";
     if (!slot) return c->task_kill ? "requested by an operator or its framework" : NULL;
@@ -325,6 +327,8 @@ static void batch_events(struct event_watch *w, const struct state *state, const
                          const Conclave__Log__Command *c) {
     const enum batch_phase before = b->phase_before, phase = batch_phase(b);
     if (changes_batch(c, b, "retry")) tell_batch(w, state, b, EVENT_batch_retried, NULL);
+    if (changes_batch(c, b, "update"))
+        tell_batch(w, state, b, EVENT_batch_updated, batch_limits_text(b, (char[BATCH_LIMITS_BYTES]){0}));
     if (changes_batch(c, b, "release")) tell_batch(w, state, b, EVENT_batch_released, NULL);
     if (phase == before || b->removed) return;
     if (before == BATCH_NEW) {
@@ -644,6 +648,8 @@ static void tell_role(struct event_watch *w, const struct state *state, const ch
                        job_identity_name(role->identity));
     if (role && !strcmp(role->name, name) && role->multi_node)
         (void)snprintf(text + strlen(text), sizeof text - strlen(text), ", with multi-node jobs");
+    if (role && !strcmp(role->name, name) && role->elastic)
+        (void)snprintf(text + strlen(text), sizeof text - strlen(text), ", with elastic batches");
     tell(w, EVENT_role_changed, text);
 }
 

@@ -223,7 +223,7 @@ static enum misfit maintenance_misfit(uint64_t limit_ms, const struct agent *age
 struct placement placement_batch_beside(const struct state *state, const struct batch *batch, const struct agent *agent,
                                         uint64_t wall_ms) {
     const char *missing = batch_ability_missing(batch, agent);
-    const enum misfit maintenance = maintenance_misfit(batch->parsed->time_limit_ms, agent, wall_ms);
+    const enum misfit maintenance = maintenance_misfit(batch_time_limit_ms(batch), agent, wall_ms);
     if (maintenance != MISFIT_NONE) return (struct placement){maintenance, NULL};
     if (rehearsal_forbids(state, batch->parsed->spec)) return rehearsal_misfit;
     if (!batch->policy.roams && agent_is_remote(state, agent)) return (struct placement){MISFIT_REMOTE, NULL};

@@ -69,6 +69,8 @@ void demand_order(struct demand *demand, uint64_t number);
 void demand_waited(struct demand *demand, uint64_t ms);
 /* Returns how many of its copies are nominated on a machine, where tasks are being evicted for them. */
 uint32_t demand_nominated(const struct demand *demand);
+/* Whether any of those evictions is for its role's fair share. */
+bool demand_reclaims_share(const struct demand *demand);
 /* Searches again, because `rank` may have changed although no agent has. */
 void demand_retry(struct demand *demand);
 /* Whether no machine takes a copy, and it waits neither for the end of an offer nor for an eviction. */

@@ -119,6 +119,12 @@ uint32_t demand_nominated(const struct demand *demand) {
     return request_nominated_tasks(&demand->request.nominations);
 }
 
+bool demand_reclaims_share(const struct demand *demand) {
+    for (const struct nomination *n = NULL; (n = nomination_of_request(&demand->request.nominations, n));)
+        if (n->by_share) return true;
+    return false;
+}
+
 void demand_retry(struct demand *demand) {
     if (demand->request.count == 0 || !queue_empty(&demand->in_searching)) return;
     packing_restart(&demand->packing);

@@ -6,6 +6,7 @@
 #include "scheduler/state/drain.h"
 #include "scheduler/state/services/services.h"
 #include "scheduler/state/stock.h"
+#include "wire/resources_many.h"
 
 #define SCAN_MS 200 /* the least time between two scans for one gang */
 /* The pause is 1 ms longer for so many machines, and for each pending demand of a batch. */
@@ -262,7 +263,7 @@ static bool is_worth_scoring(const struct scan *s, const struct machine *m) {
     if (highest > PLACEMENT_STUCK || s->pool->gangs.scored < SCORED_MIN + 2 * (uint64_t)s->gang->batch.gang)
         return true;
     return highest > PLACEMENT_PREEMPTIBLE && preemptible_count(&m->preemptibles) > 0 &&
-           (s->preemptor.guarantee || s->preemptor.by_priority);
+           (s->preemptor.guarantee || s->preemptor.by_priority || s->preemptor.by_share);
 }
 
 /* This function and the next return false if they have to go on in the next cycle. */
@@ -370,6 +371,7 @@ static void nominations_advance(const struct scan *s) {
          (nomination = nomination_of_request(&request->nominations, nomination));) {
         victims_finish(pool, nomination->machine, evicts);
         nomination->evicts = evicts;
+        nomination->by_share = evicts && (nomination->by_share || preemptor_reclaims_share(&s->preemptor));
         backfill_open(pool, nomination->machine, request, evicts ? 0 : due_ms);
         old_offers_rescind(pool, nomination);
     }
@@ -378,6 +380,36 @@ static void nominations_advance(const struct scan *s) {
 static bool is_evicting(const struct demand *gang) {
     return request_nominated_tasks(&gang->request.nominations) &&
            nomination_of_request(&gang->request.nominations, NULL)->evicts;
+}
+
+/* The scan judges each victim by itself. A fair share may not cover all of them together, so this tries the plan. */
+static bool share_covers_placements(const struct scan *s) {
+    struct pool *pool = s->pool;
+    const struct gangs *all = &pool->gangs;
+    struct machine *planned[BATCH_GANG_MAX];
+    uint32_t count = 0;
+    bool covers = true;
+    for (uint32_t i = 0; covers && i < all->placement_count; i++) {
+        struct machine *m = machine_get(pool, all->placements[i].agent);
+        uint32_t at = 0;
+        while (at < count && planned[at] != m)
+            at++;
+        if (at < count) continue;
+        struct resources_need need = {0};
+        struct plan plan = {.preemptor = &s->preemptor,
+                            .deductions = {s->gang, true, NOMINATIONS_EVICTING, NULL},
+                            .need = &need,
+                            .tasks = placements_on(all, all->placements[i].agent)};
+        covers = m && machine_is_schedulable(m);
+        for (uint32_t member = 0; covers && member < plan.tasks; member++)
+            covers = resources_need_add(&need, s->gang->request.need) == 0;
+        covers = covers && victims_choose(pool, m, &plan);
+        if (covers) planned[count++] = m;
+        resources_need_done(&need);
+    }
+    while (count > 0)
+        victims_finish(pool, planned[--count], false);
+    return covers;
 }
 
 /* Gangs get the turn in the order in which they came. A higher priority of the same role, and a gang that can evict,
@@ -389,7 +421,8 @@ static bool turn_take(const struct scan *s) {
     if (queue_empty(&gang->gang.in_waiting_gangs)) queue_push(&all->waiting_gangs, &gang->gang.in_waiting_gangs);
     bool is_higher = other && other->request.leaf == gang->request.leaf && other->batch.priority < gang->batch.priority;
     bool evicts =
-        (s->preemptor.guarantee || s->preemptor.by_priority) && highest_cost(s) >> COST_CLASS <= PLACEMENT_PREEMPTIBLE;
+        highest_cost(s) >> COST_CLASS <= PLACEMENT_PREEMPTIBLE &&
+        (s->preemptor.guarantee || s->preemptor.by_priority || (s->preemptor.by_share && share_covers_placements(s)));
     if (other ? is_evicting(other) || !(is_higher || evicts)
               : all->waiting_gangs.next != &gang->gang.in_waiting_gangs && !evicts)
         return false;

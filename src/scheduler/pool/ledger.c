@@ -265,6 +265,19 @@ bool account_within(const struct account *account, const struct account *above) 
     return account != NULL;
 }
 
+bool ledger_undercuts(const struct ledger *l, const struct account *account, const struct account *rival) {
+    for (; account && !account_within(rival, account); account = account->above) {
+        bool used = false, below = true;
+        for (const struct ledger_line *line = account->lines; line < account->lines + l->count; line++) {
+            if (line->guarantee == 0) continue;
+            used |= line->preemptible > 0;
+            below &= line->consumed - line->terminating < line->guarantee;
+        }
+        if (used && below) return true;
+    }
+    return false;
+}
+
 bool ledger_protects(const struct ledger *l, const struct account *account, const struct account *rival) {
     for (; account && !account_within(rival, account); account = account->above) {
         bool used = false, within = true;

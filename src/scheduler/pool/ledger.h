@@ -96,6 +96,8 @@ const struct account *ledger_covering_guarantee(const struct ledger *ledger, con
 bool ledger_unmet_guarantee(const struct ledger *ledger, const struct account *account, struct headroom *ret);
 /* Whether a guarantee in which `rival` has no part covers all that the account holds, apart from terminating tasks. */
 bool ledger_protects(const struct ledger *ledger, const struct account *account, const struct account *rival);
+/* Whether the account is below such a guarantee in every resource, once its terminating tasks have ended. */
+bool ledger_undercuts(const struct ledger *ledger, const struct account *account, const struct account *rival);
 bool account_within(const struct account *account, const struct account *above);
 
 #endif

@@ -26,6 +26,7 @@ struct nomination *nomination_new(struct pool *pool, struct pending_request *req
     request->nominations.request_tasks += tasks;
     pool->nominations.nomination_count++;
     nomination_charge(&pool->ledger, request->leaf->account, nomination, 1);
+    fair_shares_nominate(pool, request->leaf->role, &nomination->need.amounts, 1);
     machine_wake(pool, m);
     return nomination;
 }
@@ -33,6 +34,7 @@ struct nomination *nomination_new(struct pool *pool, struct pending_request *req
 void nomination_release(struct pool *pool, struct nomination *nomination) {
     struct machine *m = nomination->machine;
     nomination_charge(&pool->ledger, nomination->request->leaf->account, nomination, -1);
+    fair_shares_nominate(pool, nomination->request->leaf->role, &nomination->need.amounts, -1);
     quota_waiters_release(pool, nomination->request->leaf->account);
     queue_remove(&nomination->in_nominated_machine);
     queue_remove(&nomination->in_request_list);
@@ -63,8 +65,10 @@ void nominations_trim(struct pool *pool, struct pending_request *request, uint32
 
 void nominations_suppose(struct pool *pool, const struct pending_request *request, bool ended) {
     for (const struct nomination *nomination = NULL;
-         (nomination = nomination_of_request(&request->nominations, nomination));)
+         (nomination = nomination_of_request(&request->nominations, nomination));) {
         nomination_charge(&pool->ledger, request->leaf->account, nomination, ended ? -1 : 1);
+        fair_shares_nominate(pool, request->leaf->role, &nomination->need.amounts, ended ? -1 : 1);
+    }
 }
 
 /* Until all of it is free, nobody knows which part will come from the role's reservations. So it keeps both kinds. */

@@ -19,6 +19,7 @@ struct nomination {
     struct resources_need need; /* of all its tasks */
     uint32_t tasks;
     bool evicts;         /* If this is false, a gang waits until tasks end by themselves. */
+    bool by_share;       /* Its victims were evicted for the fair share of its role (elastic.h). */
     bool yields;         /* It gives way to the preemptor that is being tried (preemptor_may_use). */
     struct timer review; /* set by preemption.c */
     /* private */

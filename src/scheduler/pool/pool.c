@@ -27,6 +27,7 @@ struct pool *pool_new(const struct pool_view *view) {
     preemptibles_init(pool);
     nominations_init(pool);
     fair_shares_init(pool);
+    elastic_init(pool);
     preemption_init(pool);
     gangs_init(pool);
     public_ports_init(pool);
@@ -241,6 +242,7 @@ struct pool_figures pool_figures(const struct pool *pool) {
                                  .reserved_machines = machine_reservations_count(&pool->machine_reservations),
                                  .slot_reservations = slot_reservations_count(&pool->slot_reservations),
                                  .nominations = nominations_count(&pool->nominations),
+                                 .share_evictions = preemptibles_share_evictions(&pool->preemptibles),
                                  .repairs = pool->repairs};
 }
 

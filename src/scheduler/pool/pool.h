@@ -47,6 +47,7 @@
  *      preemption            finds the machine on which to evict
  *      victims               who is evicted there; limit_victims does the same for a limit
  *      fair_shares           which roles hold more than their fair share
+ *      elastic               when a batch or a framework evicts elastic tasks for its fair share
  *      gangs, backfill       tasks that start together, and tasks that use what waits for others
  * 7. check.c derives all tables anew, for the tests. private.h puts struct pool together. */
 #ifndef CONCLAVE_SCHEDULER_POOL_POOL_H
@@ -155,6 +156,8 @@ void pool_return(struct pool *pool, struct offer *offer);
 bool pool_has_preemptibles(const struct pool *pool);
 /* Takes out the next task that the pool wants evicted, or returns 0. The pool counts on its end for the whole term. */
 uint64_t pool_victim_take(struct pool *pool);
+/* Whether that task is evicted because it is elastic, and another role waits for its fair share. */
+bool pool_evicts_for_share(const struct pool *pool, uint64_t task);
 
 /* ---- reading ---- */
 
@@ -163,7 +166,8 @@ struct pool_figures {
     uint64_t active, declining, unresponsive; /* clients in these states */
     uint64_t waiting;                         /* copies */
     uint64_t reserved_machines, slot_reservations, nominations;
-    uint64_t repairs; /* allocations that only pool_audit has brought about */
+    uint64_t share_evictions; /* elastic tasks that were evicted for fair shares */
+    uint64_t repairs;         /* allocations that only pool_audit has brought about */
 };
 struct pool_figures pool_figures(const struct pool *pool);
 

@@ -15,8 +15,9 @@ struct priority_class { /* The tasks of a role's batches that have the same prio
 };
 
 struct role_sums { /* The preemptible tasks of one role, without the roles below it. */
-    uint32_t count, terminating_count;
+    uint32_t count, terminating_count, elastic_count;
     struct resources all, terminating; /* unreserved scalars */
+    struct resources least_elastic;    /* It rises again only after the last elastic task has ended. */
     struct ranking priority_classes;
 };
 
@@ -62,6 +63,24 @@ static void sum_change(struct resources *sum, const struct resources *taken, int
         resources_sum_sub(sum, taken);
 }
 
+static void elastic_account(struct pool *pool, struct role_sums *sums, uint32_t role, const struct resources *taken,
+                            int sign) {
+    sums->elastic_count += (uint32_t)sign;
+    if (sums->elastic_count == 0) {
+        (void)bits_drop(&pool->preemptibles.elastic_roles, role);
+        resources_done(&sums->least_elastic);
+    } else if (sign > 0 && sums->elastic_count == 1) {
+        (void)bits_add(&pool->preemptibles.elastic_roles, role);
+        resources_sum_add(&sums->least_elastic, taken);
+    } else if (sign > 0) {
+        struct resources excess = {0};
+        resources_copy(&excess, &sums->least_elastic);
+        resources_remain(&excess, taken);
+        resources_remain(&sums->least_elastic, &excess);
+        resources_done(&excess);
+    }
+}
+
 /* Adds the task to the sums and the ledger, or takes it out. It also notes the task's size. */
 static void preemptible_account(struct pool *pool, struct preemptible *b, int sign) {
     struct role_sums *sums = slab_get(&pool->preemptibles.sums_by_role, b->role);
@@ -71,6 +90,7 @@ static void preemptible_account(struct pool *pool, struct preemptible *b, int si
     unreserved_keep(&taken);
     if (!sums) sums = slab_put(&pool->preemptibles.sums_by_role, b->role);
     sums->count += (uint32_t)sign;
+    if (b->elastic) elastic_account(pool, sums, b->role, &taken, sign);
     sum_change(&sums->all, &taken, sign);
     ledger_add_preemptible(&pool->ledger, account, &taken, sign);
     ledger_add_free(&pool->ledger, &taken, sign);
@@ -103,6 +123,12 @@ bool preemptibles_below_priority(const struct pool *pool, uint32_t role, int32_t
     const struct role_sums *sums = slab_get(&pool->preemptibles.sums_by_role, role);
     return sums && sums->priority_classes.count > 0 &&
            ranking_from(&sums->priority_classes, 0)->key < priority_key(priority);
+}
+
+const struct resources *preemptibles_least_elastic(const struct pool *pool, uint32_t role) {
+    const struct role_sums *sums = slab_get(&pool->preemptibles.sums_by_role, role);
+    CHECK(sums && sums->elastic_count > 0);
+    return &sums->least_elastic;
 }
 
 bool preemptibles_terminating(const struct pool *pool, uint32_t role) {
@@ -145,7 +171,8 @@ static void preemptible_add(struct pool *pool, struct machine *m, const struct t
         made.in_gang = batch->parsed->gang > 0;
         made.no_requeue = batch->parsed->no_requeue;
         made.backfilled = backfill_has_started(&m->backfill) && !made.in_gang && !made.no_requeue;
-        if (batch->parsed->time_limit_ms) made.ends_ms = pool->now_ms + batch->parsed->time_limit_ms;
+        made.elastic = batch->elastic;
+        if (batch_time_limit_ms(batch)) made.ends_ms = pool->now_ms + batch_time_limit_ms(batch);
     }
     preemptible_account(pool, &made, 1);
     if (m->preemptibles.sorted_count == m->preemptibles.sorted_capacity) {
@@ -226,10 +253,12 @@ void preemptibles_forget(struct pool *pool) {
         }
         resources_done(&sums->all);
         resources_done(&sums->terminating);
+        resources_done(&sums->least_elastic);
     }
     slab_done(&pool->preemptibles.sums_by_role);
     fair_shares_forget(pool);
     bits_clear(&pool->preemptibles.agents_with_any);
+    bits_clear(&pool->preemptibles.elastic_roles);
     preemption_forget(pool);
     bits_clear(&pool->preemptibles.to_evict);
     for (uint64_t number = 0; (number = bits_next(machines_connected(&pool->machines), number));) {
@@ -243,6 +272,7 @@ void preemptibles_forget(struct pool *pool) {
 
 void preemptible_evict(struct pool *pool, struct preemptible *preemptible) {
     preemptible_terminate(pool, preemptible);
+    pool->preemptibles.share_evictions += preemptible->for_share;
     (void)bits_add(&pool->preemptibles.to_evict, preemptible->task);
     const struct batch *gang = preemptible->in_gang ? state_batch(pool->view.state, preemptible->batch) : NULL;
     for (uint64_t number = 0; gang && (number = bits_next(&gang->tasks, number)); pool->work -= WORK_REFRESH) {
@@ -250,6 +280,8 @@ void preemptible_evict(struct pool *pool, struct preemptible *preemptible) {
         struct preemptible *member = m ? preemptible_find(m, number) : NULL;
         if (!member || member->terminating || member->chosen) continue;
         preemptible_terminate(pool, member);
+        member->for_share = preemptible->for_share;
+        pool->preemptibles.share_evictions += member->for_share;
         (void)bits_add(&pool->preemptibles.to_evict, number);
         preemption_hint_add(&pool->preemption, m->number);
     }
@@ -261,6 +293,13 @@ bool pool_has_preemptibles(const struct pool *pool) {
 
 uint64_t pool_victim_take(struct pool *pool) {
     return bits_take(&pool->preemptibles.to_evict, &(uint64_t){0});
+}
+
+bool pool_evicts_for_share(const struct pool *pool, uint64_t task) {
+    const struct task *record = pool->preemptibles.elastic_roles.count > 0 ? state_task(pool->view.state, task) : NULL;
+    const struct machine *m = record ? machine_get(pool, record->agent) : NULL;
+    const struct preemptible *b = m ? preemptible_find(m, task) : NULL;
+    return b && b->for_share;
 }
 
 uint32_t pool_batch_tasks(const struct pool *pool, uint64_t batch, uint32_t agent) {
@@ -292,6 +331,7 @@ static const char *list_fault(const struct pool *pool, const struct machine *m) 
 
 static bool sums_are_sound(const struct pool *pool, uint64_t role, const struct role_sums *sums) {
     struct resources all = {0}, terminating = {0};
+    uint32_t elastic = 0;
     for (uint64_t number = 0; (number = bits_next(&pool->preemptibles.agents_with_any, number));) {
         const struct machine *m = machine_get(pool, number);
         for (const struct preemptible *b = m->preemptibles.sorted;
@@ -300,11 +340,13 @@ static bool sums_are_sound(const struct pool *pool, uint64_t role, const struct 
             struct resources taken = task_resources(state_task(pool->view.state, b->task));
             unreserved_keep(&taken);
             resources_sum_add(&all, &taken);
+            elastic += b->elastic;
             if (b->terminating) resources_sum_add(&terminating, &taken);
             resources_done(&taken);
         }
     }
-    bool sound = resources_equal(&all, &sums->all) && resources_equal(&terminating, &sums->terminating);
+    bool sound = resources_equal(&all, &sums->all) && resources_equal(&terminating, &sums->terminating) &&
+                 elastic == sums->elastic_count && bits_has(&pool->preemptibles.elastic_roles, role) == (elastic > 0);
     resources_done(&all);
     resources_done(&terminating);
     return sound;

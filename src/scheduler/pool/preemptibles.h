@@ -19,6 +19,8 @@ struct preemptible {
     int32_t priority;
     bool in_gang;
     bool no_requeue;
+    bool elastic;
+    bool for_share;   /* It is chosen or terminating for another role's fair share (elastic.h). */
     bool terminating; /* Its kill is wanted, or will be. */
     bool backfilled;  /* It runs on resources that accumulate for somebody else (backfill.h). */
     bool chosen;      /* It is a victim in the plan that is being tried (victims.h). */
@@ -34,6 +36,8 @@ struct machine_preemptibles { /* private */
 struct preemptibles {               /* private */
     struct slab_table sums_by_role; /* struct role_sums */
     struct bits agents_with_any;
+    struct bits elastic_roles; /* those with an elastic task, which may be terminating */
+    uint64_t share_evictions;
     struct bits to_evict; /* tasks, for pool_victim_take */
 };
 
@@ -56,6 +60,14 @@ static inline const struct bits *preemptible_agents(const struct preemptibles *a
     return &all->agents_with_any;
 }
 
+static inline const struct bits *preemptibles_elastic_roles(const struct preemptibles *all) {
+    return &all->elastic_roles;
+}
+
+static inline uint64_t preemptibles_share_evictions(const struct preemptibles *all) {
+    return all->share_evictions;
+}
+
 void preemptibles_init(struct pool *pool);
 void preemptibles_forget(struct pool *pool);
 bool task_is_preemptible(const struct state *state, const struct task *task);
@@ -74,6 +86,8 @@ bool preemptible_goes_before(const struct preemptible *a, const struct preemptib
 void preemptibles_charge(const struct pool *pool, struct ledger *ledger, int sign);
 /* Whether a batch of the role runs a task with a lower priority that is not terminating. */
 bool preemptibles_below_priority(const struct pool *pool, uint32_t role, int32_t priority);
+/* Returns amounts that each elastic task of the role has at least. The role must have one. */
+const struct resources *preemptibles_least_elastic(const struct pool *pool, uint32_t role);
 /* Whether a preemptible task of the role is terminating. */
 bool preemptibles_terminating(const struct pool *pool, uint32_t role);
 /* Walks the roles with preemptible tasks, and returns what the terminating ones hold. 0 begins, and NULL is the end. */

@@ -49,9 +49,10 @@ static void nomination_review(struct pool *pool, struct timer *timer) {
 }
 
 static void nominate(struct pool *pool, struct pending_request *request, struct machine *m,
-                     const struct resources_need *need) {
+                     const struct resources_need *need, bool by_share) {
     struct nomination *nomination = nomination_new(pool, request, m, need, 1);
     nomination->evicts = true;
+    nomination->by_share = by_share;
     timer_set(pool, &nomination->review, pool->now_ms + REVIEW_MS, nomination_review);
 }
 
@@ -64,13 +65,13 @@ static void nominations_clear(struct pool *pool, struct machine *m, const struct
     }
 }
 
-static void client_serve(struct pool *pool, struct client *client, struct machine *m) {
+static void client_serve(struct pool *pool, struct client *client, struct machine *m, bool by_share) {
     nominations_clear(pool, m, &client->request);
     machines_refresh(pool);
     machine_refresh(pool, m);
     if (pool->now_ms >= client->request.preemption.backoff_until_ms)
         client->request.preemption.backoff_until_ms = backoff_end_ms(pool, client->preemption.offers_unused++);
-    if (!ledger_unmet_guarantee(&pool->ledger, client->node.account, &(struct headroom){0})) return;
+    if (!by_share && !ledger_unmet_guarantee(&pool->ledger, client->node.account, &(struct headroom){0})) return;
     if (client_takes(pool, client, m, &m->free, ALL_RESOURCES) != ANSWER_YES) return;
     client->preemption.offer_outstanding = true;
     offer_make(pool, client, m, &m->free, (struct serve_mode){.cause = OFFER_AFTER_PREEMPTION});
@@ -79,13 +80,12 @@ static void client_serve(struct pool *pool, struct client *client, struct machin
 /* Only limits count here. The guarantees of others were checked when the nomination was made, and it has been in the
  * ledger since. */
 static bool nomination_is_allowed(struct pool *pool, const struct nomination *nomination,
-                                  const struct resources *available) {
-    const struct demand *demand = demand_of(nomination->request);
+                                  const struct resources *available, enum headroom_mode headroom_mode) {
     struct account *account = nomination->request->leaf->account;
     struct headroom headroom;
     struct resources taken;
     nomination_charge(&pool->ledger, account, nomination, -1);
-    ledger_headroom(&pool->ledger, account, demand->preferred ? HEADROOM_RESTART : HEADROOM_PREEMPTIBLE, &headroom);
+    ledger_headroom(&pool->ledger, account, headroom_mode, &headroom);
     nomination_charge(&pool->ledger, account, nomination, 1);
     bool allowed = resources_need_take(&nomination->need, available, &taken) &&
                    headroom_exceeded(&pool->ledger, &headroom, &taken) == 0;
@@ -99,9 +99,13 @@ static enum answer demand_serve(struct pool *pool, struct nomination *nomination
     struct demand *demand = demand_of(request);
     struct machine *m = nomination->machine;
     if (demand->batch.gang) return gang_start(pool, demand) ? ANSWER_YES : ANSWER_NO;
-    bool allowed = nomination_is_allowed(pool, nomination, available);
-    if (!allowed &&
-        preemptibles_terminating(pool, request->leaf->role)) { /* Their end on other machines does not wake this one. */
+    const bool by_share = nomination->by_share;
+    const bool allowed =
+        nomination_is_allowed(pool, nomination, available, demand->preferred ? HEADROOM_RESTART : HEADROOM_PREEMPTIBLE);
+    /* The victims of a fair share may hold the limit of a common parent role. */
+    if (!allowed && (preemptibles_terminating(pool, request->leaf->role) ||
+                     (by_share && nomination_is_allowed(pool, nomination, available, HEADROOM_AFTER_TERMINATING)))) {
+        /* Their end on other machines does not wake this one. */
         timer_set(pool, &nomination->review, pool->now_ms + PREEMPTION_PASS_MS, nomination_review);
         return ANSWER_NO;
     }
@@ -109,9 +113,10 @@ static enum answer demand_serve(struct pool *pool, struct nomination *nomination
     enum answer answer = allowed ? demand_rank(pool, demand, m, &(uint64_t){0}) : ANSWER_NO;
     if (answer == ANSWER_YES) {
         request->preemption.backoffs = 0;
+        if (by_share) elastic_launched(pool, request);
         answer = demand_grant(pool, demand, m, available);
     }
-    if (answer == ANSWER_LATER) nominate(pool, request, m, request->need);
+    if (answer == ANSWER_LATER) nominate(pool, request, m, request->need, by_share);
     if (answer == ANSWER_NO) back_off(pool, request);
     return answer == ANSWER_LATER ? ANSWER_LATER : ANSWER_YES;
 }
@@ -124,7 +129,7 @@ enum answer preemption_serve(struct pool *pool, struct machine *m) {
         struct client *client = client_of(nomination->request->leaf);
         next = nomination_on_machine(&m->nominations, nomination);
         if (!nomination_is_ready(pool, nomination, &available)) continue;
-        if (client) client_serve(pool, client, m);
+        if (client) client_serve(pool, client, m, nomination->by_share);
         answer = client ? ANSWER_YES : demand_serve(pool, nomination, &available);
     }
     resources_done(&available);
@@ -147,10 +152,11 @@ struct search {
     uint64_t rank;
 };
 
-/* A service without a guarantee has a right only against preemptible tasks, so a framework with a lower share keeps its
- * offer. */
+/* Without a guarantee, a service or a fair share has a right only against preemptible tasks. So a framework with a
+ * lower share keeps its offer. */
 static bool offers_may_be_rescinded(const struct search *s, const struct machine *m) {
-    if (s->preemptor.guarantee || !s->preemptor.as_service) return true;
+    if (s->preemptor.guarantee || !demand_of(s->request) || !(s->preemptor.as_service || s->preemptor.by_share))
+        return true;
     for (const struct allocation *allocation = NULL; (allocation = allocation_on_machine(&m->allocations, allocation));)
         if (!allocation->offer.accepting && offer_outranks(allocation, demand_of(s->request))) return false;
     return true;
@@ -253,15 +259,19 @@ static enum answer best_find(struct search *s) {
 static bool search_begin(struct search *s) {
     const struct client *b = client_of(s->request->leaf);
     const struct resources_need *need = s->request->need;
-    if (b && !ledger_unmet_guarantee(&s->pool->ledger, b->node.account, &s->slack)) return false;
-    s->size_unknown = b && !need && (resources_empty(&b->largest) || b->preemption.offers_unused > 1);
+    const bool is_owed = !b || ledger_unmet_guarantee(&s->pool->ledger, b->node.account, &s->slack);
+    /* For a fair share, nothing is evicted on a guess at the size of a framework's tasks. */
+    if (!is_owed && !need && resources_empty(&b->largest)) return false;
+    s->size_unknown = b && is_owed && !need && (resources_empty(&b->largest) || b->preemption.offers_unused > 1);
     if (s->size_unknown) {
         s->preemptor = (struct preemptor){.request = s->request, .guarantee = b->node.account};
         return true;
     }
     const struct resources_need one = b && !need ? (struct resources_need){b->largest, 0} : *need;
     s->preemptor = preemptor_of(s->pool, s->request, &one.amounts);
-    if (!s->preemptor.guarantee && !s->preemptor.by_priority && !s->preemptor.as_service) return false;
+    if (!is_owed) s->preemptor.guarantee = NULL;
+    if (!s->preemptor.guarantee && !s->preemptor.by_priority && !s->preemptor.as_service && !s->preemptor.by_share)
+        return false;
     resources_need_raise(&s->need, &one);
     return true;
 }
@@ -288,13 +298,14 @@ static enum answer preempt_for_one(struct pool *pool, struct pending_request *re
         request->preemption.backoff_until_ms += NO_GUARANTEE_MS;
     if (answer != ANSWER_LATER) request->preemption.searched = 0;
     if (answer == ANSWER_YES) answer = machine_plan(&s, s.best, &s.plan, &s.rank);
+    if (answer != ANSWER_LATER && s.preemptor.by_share) elastic_search_ended(pool, request, answer == ANSWER_YES);
     if (answer == ANSWER_YES) {
         victims_finish(pool, s.best, true);
         if (s.unlimited) limits_preempt(pool, request, &request->preemption.search_cursor);
         nominations_clear(pool, s.best, NULL);
         machine_rescind_offers(pool, s.best);
         backfill_close(&s.best->backfill);
-        nominate(pool, request, s.best, &s.need);
+        nominate(pool, request, s.best, &s.need, preemptor_reclaims_share(&s.preemptor));
         /* A victim may free more than is needed. */
         if (preemptible_count(&s.best->preemptibles) > 0)
             (void)bits_add(&pool->preemption.hinted_agents, s.best->number);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Evicts preemptible tasks for a service, a guarantee or a higher priority. While anything can be evicted, a pass
- * visits each pending request a few times a second. No event starts it, because the right to evict depends on too many
- * things; and short tasks end by themselves meanwhile.
+ * Evicts preemptible tasks for a service, a guarantee, a higher priority or a fair share. While anything can be
+ * evicted, a pass visits each pending request a few times a second. No event starts it, because the right to evict
+ * depends on too many things; and short tasks end by themselves meanwhile.
  *
  * For each of its tasks, a request with that right compares a few machines, evicts on the best, and is nominated there.
  *
@@ -40,6 +40,10 @@ struct preemption {                    /* private */
 
 static inline void request_preemption_init(struct request_preemption *preemption) {
     queue_init(&preemption->in_pass);
+}
+
+static inline bool request_backs_off(const struct request_preemption *preemption, uint64_t now_ms) {
+    return now_ms < preemption->backoff_until_ms;
 }
 
 /* The search for victims visits the candidates: the agents with preemptible tasks, nominations or a reserver. */

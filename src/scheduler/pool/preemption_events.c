@@ -14,6 +14,7 @@ void preemption_forget(struct pool *pool) {
 
 void preemption_enlist(struct pool *pool, struct pending_request *request, bool pending) {
     queue_remove(&request->preemption.in_pass);
+    request_elastic_begin(&request->elastic, pool->now_ms);
     if (pending) queue_push(&pool->preemption.next_pass, &request->preemption.in_pass);
 }
 

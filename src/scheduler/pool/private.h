@@ -41,6 +41,7 @@ struct pool {
     struct nominations nominations;
     struct preemption preemption;
     struct fair_shares fair_shares;
+    struct elastic elastic;
     struct size_index index;
     struct gangs gangs;
     struct public_ports public_ports;

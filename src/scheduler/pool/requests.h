@@ -4,6 +4,7 @@
 #ifndef CONCLAVE_SCHEDULER_POOL_REQUESTS_H
 #define CONCLAVE_SCHEDULER_POOL_REQUESTS_H
 
+#include "scheduler/pool/elastic.h"
 #include "scheduler/pool/machine_reservations.h"
 #include "scheduler/pool/nominations.h"
 #include "scheduler/pool/preemption.h"
@@ -22,6 +23,7 @@ struct pending_request {
     struct request_reservations machine_reservations;
     struct request_nominations nominations;
     struct request_preemption preemption;
+    struct request_elastic elastic;
     struct quota_watch quota_watch;
 };
 

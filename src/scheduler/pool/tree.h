@@ -71,6 +71,16 @@ static inline bool node_has_eligible(const struct node *node) {
     return node->eligible > 0;
 }
 
+/* Returns NULL for the root. */
+static inline const struct node *node_above(const struct node *node) {
+    return node->parent;
+}
+
+/* Returns what the offers and launches at and below the node hold. */
+static inline const struct resources_size *node_allocated(const struct node *node) {
+    return &node->allocated;
+}
+
 void tree_init(struct pool *pool);
 void tree_done(struct pool *pool);
 

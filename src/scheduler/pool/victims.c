@@ -17,8 +17,7 @@ static bool guarantees_forbid(const struct pool *pool, const struct node *leaf, 
     return (headroom_exceeded(&pool->ledger, &headroom, amounts) & headroom.by_others) != 0;
 }
 
-struct preemptor preemptor_of(struct pool *pool, const struct pending_request *request,
-                              const struct resources *amounts) {
+struct preemptor preemptor_of(struct pool *pool, struct pending_request *request, const struct resources *amounts) {
     const struct node *leaf = request->leaf;
     bool regular = !leaf_is_batches(leaf);
     struct preemptor preemptor = {
@@ -27,7 +26,11 @@ struct preemptor preemptor_of(struct pool *pool, const struct pending_request *r
         !regular && preemptibles_below_priority(pool, leaf->role, demand_of(request)->batch.priority);
     if (regular && preemptor.guarantee && guarantees_forbid(pool, leaf, HEADROOM_REPLACEMENT, amounts))
         preemptor.guarantee = NULL;
-    if (!leaf_is_services(leaf)) return preemptor;
+    if (!leaf_is_services(leaf)) {
+        preemptor.by_share = (!regular || !guarantees_forbid(pool, leaf, HEADROOM_REPLACEMENT, amounts)) &&
+                             elastic_claim(pool, request, amounts);
+        return preemptor;
+    }
     const struct demand *demand = demand_of(request);
     preemptor.as_service =
         !guarantees_forbid(pool, leaf, demand->preferred ? demand->headroom_mode : HEADROOM_REPLACEMENT, amounts);
@@ -52,6 +55,7 @@ static bool may_preempt(struct pool *pool, const struct preemptor *w, const stru
     if (w->as_service && role_yields_to_service(pool, b->role, leaf)) return true;
     if (w->as_service && demand_of(w->request)->fails_over)
         return !ledger_protects(&pool->ledger, account_of(pool, b), leaf->account);
+    if (w->by_share && elastic_task_yields(pool, w->request, b)) return true;
     if (!w->guarantee) return false;
     if (!b->batch && state_task(pool->view.state, b->task)->framework == leaf->framework) return false;
     const struct account *account = account_of(pool, b);
@@ -66,12 +70,22 @@ static bool request_yields(struct pool *pool, const struct preemptor *w, const s
            role_yields_to_service(pool, other->leaf->role, w->request->leaf);
 }
 
+/* Each nomination that yields lowers its role's share, so only one that evicts may yield at a time. */
+static bool yields_to_share(struct pool *pool, const struct preemptor *w, const struct nomination *nomination,
+                            bool another_yields) {
+    const struct demand *demand = demand_of(nomination->request);
+    if (!w->by_share) return false;
+    if (nomination->evicts && (another_yields || !nomination->by_share || (demand && demand->batch.gang))) return false;
+    return elastic_nomination_yields(pool, w->request, nomination);
+}
+
 bool preemptor_may_use(struct pool *pool, const struct preemptor *w, struct machine *m) {
     bool has_right = (w->guarantee || w->by_priority) && (w->as_service || preemptible_count(&m->preemptibles) > 0),
          yields = false;
     for (struct nomination *nomination = NULL; (nomination = nomination_on_machine(&m->nominations, nomination));
          pool->work -= WORK_VISIT) {
-        nomination->yields = (has_right && !nomination->evicts) || request_yields(pool, w, nomination->request);
+        nomination->yields = (has_right && !nomination->evicts) || request_yields(pool, w, nomination->request) ||
+                             yields_to_share(pool, w, nomination, yields);
         yields |= nomination->yields;
     }
     if (!machine_reserver(&m->reservation)) return yields || preemptible_count(&m->preemptibles) > 0;
@@ -150,7 +164,10 @@ static void choice_set(struct pool *pool, struct trial *t, struct preemptible *b
     ledger_add_terminating(&pool->ledger, account_of(pool, b), &taken, chosen ? 1 : -1);
     if (t) trial_count(t, &taken, chosen);
     if (resources_have_reserved(&taken)) resources_keep_for(&taken, "*");
-    fair_shares_follow(pool, b->role, &taken, chosen ? -1 : 1);
+    if (b->elastic && b->in_gang)
+        elastic_gang_choose(pool, b, chosen);
+    else
+        fair_shares_follow(pool, b->role, &taken, chosen ? -1 : 1);
     resources_done(&taken);
 }
 
@@ -234,12 +251,15 @@ static bool useful_choose(struct trial *t, struct machine *m) {
 
 static void cost_sum(const struct machine *m, struct plan *plan) {
     for (uint32_t i = 0; i < preemptible_count(&m->preemptibles); i++) {
-        const struct preemptible *b = preemptible_at(&m->preemptibles, i);
+        struct preemptible *b = preemptible_at(&m->preemptibles, i);
         if (!b->chosen) continue;
         uint64_t cost = 2 * (uint64_t)((int64_t)b->priority + BATCH_PRIORITY_MAX + 1) + (b->in_gang || b->no_requeue);
         if (is_own(plan, b)) cost += COST_OWN_ROLE;
         if (cost > plan->cost) plan->cost = cost;
         if (b->task < plan->oldest) plan->oldest = b->task;
+        b->for_share = preemptor_reclaims_share(plan->preemptor) && b->elastic &&
+                       b->role != plan->preemptor->request->leaf->role &&
+                       !(b->backfilled && plan->preemptor->of_backfill);
         plan->victims++;
     }
 }
@@ -264,6 +284,9 @@ void victims_finish(struct pool *pool, struct machine *m, bool evict) {
     for (uint32_t i = 0; i < preemptible_count(&m->preemptibles); i++) {
         if (!preemptible_at(&m->preemptibles, i)->chosen) continue;
         choice_set(pool, NULL, preemptible_at(&m->preemptibles, i), false);
-        if (evict) preemptible_evict(pool, preemptible_at(&m->preemptibles, i));
+        if (evict)
+            preemptible_evict(pool, preemptible_at(&m->preemptibles, i));
+        else
+            preemptible_at(&m->preemptibles, i)->for_share = false;
     }
 }

@@ -3,7 +3,8 @@
  * order, those of other roles first, until the need fits. At last those are reprieved that are not needed.
  *
  * Evictions form no cycle. A guarantee evicts only roles that hold more than their own guarantee, and protects what it
- * starts. A priority evicts only lower priorities of its role. A copy of a service is never evicted. */
+ * starts. A priority evicts only lower priorities of its role. A copy of a service is never evicted. A fair share
+ * evicts only elastic tasks, and leaves their role at least the share that its own role reaches. */
 #ifndef CONCLAVE_SCHEDULER_POOL_VICTIMS_H
 #define CONCLAVE_SCHEDULER_POOL_VICTIMS_H
 
@@ -14,12 +15,17 @@ struct preemptor { /* A request, and the rights by which it may evict. */
     const struct account *guarantee; /* By this guarantee it evicts roles that exceed theirs. NULL if it has none. */
     bool by_priority;                /* It evicts the batches of its role that have a lower priority. */
     bool as_service;  /* It evicts preemptible tasks of its own role, and of roles above their fair share. */
+    bool by_share;    /* It evicts elastic tasks of roles above their fair share (elastic.h). */
     bool of_backfill; /* It evicts backfilled tasks. */
 };
 
+/* Whether a fair share is its only right against other roles. */
+static inline bool preemptor_reclaims_share(const struct preemptor *preemptor) {
+    return preemptor->by_share && !preemptor->guarantee;
+}
+
 /* `amounts` is what the request wants to start. */
-struct preemptor preemptor_of(struct pool *pool, const struct pending_request *request,
-                              const struct resources *amounts);
+struct preemptor preemptor_of(struct pool *pool, struct pending_request *request, const struct resources *amounts);
 /* Whether a leaf of services may evict the preemptible tasks of the role. Call fair_shares_renew first. */
 bool role_yields_to_service(struct pool *pool, uint32_t role, const struct node *services);
 /* Whether the machine has anything that the preemptor could get, in spite of its reservation and its nominations. It

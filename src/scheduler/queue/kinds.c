@@ -146,7 +146,7 @@ static void kind_join(struct batch_queue *q, struct entry *e, const struct batch
     const struct kind_key key = {.user = e->user->id,
                                  .constraints = placement_constraints_hash(batch->parsed->spec),
                                  .traits = placement_batch_traits(batch),
-                                 .time_limit_ms = batch->parsed->time_limit_ms,
+                                 .time_limit_ms = batch_time_limit_ms(batch),
                                  .gang = batch->parsed->gang,
                                  .no_requeue = batch->parsed->no_requeue,
                                  .own = batch->policy.max_per_machine || entry_has_suspects(e) ? e->number : 0,
@@ -170,6 +170,7 @@ void kind_leave(struct batch_queue *q, struct entry *e) {
 
 void kind_follow(struct batch_queue *q, struct entry *e, const struct batch *batch, uint32_t wanted) {
     if (e->kind && !e->kind->key.own && entry_has_suspects(e)) kind_leave(q, e);
+    if (e->kind && e->kind->key.time_limit_ms != batch_time_limit_ms(batch)) kind_leave(q, e);
     if (wanted == e->wanted) return;
     if (!e->kind) kind_join(q, e, batch);
     bool begins = e->kind->wanted == 0;
@@ -180,4 +181,9 @@ void kind_follow(struct batch_queue *q, struct entry *e, const struct batch *bat
 
 void kind_retry(const struct entry *e) {
     if (e->kind) demand_retry(e->kind->demand);
+}
+
+bool batch_queue_reclaims(const struct batch_queue *q, uint64_t batch) {
+    const struct entry *e = slab_get(&q->entries, batch);
+    return e && e->wanted > 0 && demand_reclaims_share(e->kind->demand);
 }

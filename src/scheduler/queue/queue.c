@@ -227,11 +227,16 @@ void batch_queue_audit(struct batch_queue *q) {
 
 static void evictions_propose(struct batch_queue *q) {
     struct proposal *proposal = proposal_new(q, (struct proposal){.type = PROPOSAL_EVICT});
-    uint64_t tasks[EVICT_TASKS], cursor = 0;
-    size_t count = 0;
+    uint64_t tasks[EVICT_TASKS], for_share[EVICT_TASKS], cursor = 0;
+    size_t count = 0, share_count = 0;
     for (; count < EVICT_TASKS && q->victims.count > 0; count++)
         (void)bits_add(&proposal->victims, tasks[count] = bits_take(&q->victims, &cursor));
-    if (q->view.propose(q->view.ctx, COMMAND(task_evict, .n_tasks = count, .tasks = tasks), proposal->by_ticket.key))
+    for (size_t i = 0; i < count; i++)
+        if (pool_evicts_for_share(q->view.pool, tasks[i])) for_share[share_count++] = tasks[i];
+    if (q->view.propose(
+            q->view.ctx,
+            COMMAND(task_evict, .n_tasks = count, .tasks = tasks, .n_for_share = share_count, .for_share = for_share),
+            proposal->by_ticket.key))
         batch_queue_settle(q, proposal->by_ticket.key, NULL);
 }
 

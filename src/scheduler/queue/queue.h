@@ -50,6 +50,8 @@ void batch_queue_audit(struct batch_queue *q);
 /* Returns how many tasks it has been granted, ever; and how many batches it follows now. */
 uint64_t batch_queue_grants(const struct batch_queue *q);
 uint64_t batch_queue_count(const struct batch_queue *q);
+/* Whether elastic tasks of other roles are being evicted for the batch, or for equal batches of its user. */
+bool batch_queue_reclaims(const struct batch_queue *q, uint64_t batch);
 /* Walks the agents that get no tasks of the batch, or one at a time, because these fail there. 0 begins and ends. */
 uint32_t batch_queue_excluded(const struct batch_queue *q, uint64_t batch, uint32_t after);
 /* Walks likewise the agents to name, because its tasks fail there and work elsewhere, with the number of failures in a

@@ -75,6 +75,7 @@ struct batch_question {
     struct {
         uint32_t agent, failures;
     } failing[FAILING_MACHINES_MAX]; /* the machines that the leader blames; agent 0 is the end */
+    bool reclaims;                   /* for why: elastic tasks are being evicted for it */
     bool brief;
     char name[STATE_ID_MAX + 1]; /* "": all */
 };

@@ -416,6 +416,7 @@ static void role_write(struct json_writer *w, const struct question *q, const st
     if (identity) member_string(w, "identity", job_identity_name(identity));
     if (role_binds_cpus(view->state, role->name)) member_bool(w, "cpu_binding", true);
     if (role_is_multi_node(view->state, role->name)) member_bool(w, "multi_node", true);
+    if (role_is_elastic(view->state, role->name)) member_bool(w, "elastic", true);
     terms_write(w, role, tally, &c->total);
     role_waits_write(w, waits, role);
     member_array(w, "leaves");

@@ -192,6 +192,12 @@
     X(log, batch_put, 1901, 6)                                                                                         \
     X(log, batch_change, 1901, 6)                                                                                      \
     X(log, role_terms, 1900, 6)                                                                                        \
+    X(batches, terms, 1810, 6)                                                                                         \
+    X(log, role_terms, 1810, 6)                                                                                        \
+    X(log, task_evict, 1810, 6)                                                                                        \
+    X(log, batch_change, 1811, 6)                                                                                      \
+    X(log, batch_change, 1812, 6)                                                                                      \
+    X(log, batch_change, 1813, 6)                                                                                      \
     X(log, command, 6, 6)                                                                                              \
     X(log, deployment, 1400, 6)                                                                                        \
     X(log, deployment, 1300, 6)                                                                                        \

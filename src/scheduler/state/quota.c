@@ -206,7 +206,8 @@ uint32_t state_quota_roles(const struct state *state) {
 
 bool role_is_set(const struct role *role) {
     return role->weight_milli || role_has_quota(role) || role->max_services || role->max_copies || role->max_volumes ||
-           *role->mounts || role->max_image_mb || role->identity || role->cpu_binding || role->multi_node;
+           *role->mounts || role->max_image_mb || role->identity || role->cpu_binding || role->multi_node ||
+           role->elastic;
 }
 
 bool role_binds_cpus(const struct state *state, const char *name) {
@@ -220,6 +221,13 @@ bool role_is_multi_node(const struct state *state, const char *name) {
     if (state->quota_roles == 0) return false;
     for (const struct role *role = role_nearest(state, name); role; role = state_role(state, role->above))
         if (role->multi_node) return true;
+    return false;
+}
+
+bool role_is_elastic(const struct state *state, const char *name) {
+    if (state->quota_roles == 0) return false;
+    for (const struct role *role = role_nearest(state, name); role; role = state_role(state, role->above))
+        if (role->elastic) return true;
     return false;
 }
 
@@ -260,6 +268,7 @@ const char *quota_fault(const struct state *state, const struct role *role) {
         return "job identity";
     if (role->multi_node && state->config.level < MULTI_NODE_LEVEL) return "multi-node below its feature level";
     if (role->cpu_binding && state->config.level < CPU_BINDING_LEVEL) return "CPU binding below its feature level";
+    if (role->elastic && state->config.level < ELASTIC_LEVEL) return "an elastic role below its feature level";
     return amounts_read(role->guarantee, &amounts) && amounts_read(role->limit, &amounts) ? NULL : "quota";
 }
 

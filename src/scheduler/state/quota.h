@@ -17,6 +17,7 @@
 #define QUOTA_LEVEL       2
 #define CPU_BINDING_LEVEL 5
 #define MULTI_NODE_LEVEL  6
+#define ELASTIC_LEVEL     6
 #define QUOTA_ROLES_MAX   10000                 /* for which anything is set */
 #define QUOTA_NAMES_MAX   RESOURCES_AMOUNTS_MAX /* of resources, in all limits and guarantees together */
 #define WEIGHT_ONE        1000
@@ -47,6 +48,8 @@ const struct role *role_nearest(const struct state *state, const char *name);
 bool role_is_multi_node(const struct state *state, const char *name);
 /* Whether CPU binding is enabled for the role or for one of its parents. */
 bool role_binds_cpus(const struct state *state, const char *name);
+/* Whether the role or one of its parents makes new batches elastic by default. */
+bool role_is_elastic(const struct state *state, const char *name);
 
 /* Computes the scalars that count against the role's limit and for its guarantee: its reservations, and what
  * its tasks take beside reservations. As in Mesos, tasks on an unreachable agent do not count, or a role at its limit

@@ -268,6 +268,7 @@
     X(693, max_image_mb, U32)                                                                                          \
     X(1240, cpu_binding, FLAG)                                                                                         \
     X(1340, multi_node, FLAG)                                                                                          \
+    X(1810, elastic, FLAG)                                                                                             \
     X(1900, identity, U32) /* enum job_identity */
 
 /* Ordered by size, for there may be millions. The last six rows have no member of their own: they share the compact

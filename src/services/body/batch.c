@@ -41,6 +41,7 @@ static const struct compose_key batch_keys[] = {
     {"priority", KEY_NUMBER, .field = "priority"},
     {"max_running", KEY_NUMBER, .field = "max_running"},
     {"no_requeue", KEY_SWITCH, .field = "no_requeue"},
+    {"elastic", KEY_SWITCH, .field = "elastic"},
     {"after", KEY_RECORDS, .keys = after_keys},
     {"held", KEY_SWITCH, .field = NULL},
     {"identity", KEY_TEXT, .field = NULL},
@@ -227,6 +228,7 @@ void compose_batch_print(struct json_writer *w, const struct compose_batch *batc
     if (batch->identity) member_string(w, "identity", job_identity_name(batch->identity));
     if (batch->environment.len) inherited_print(w, batch->environment);
     if (terms->no_requeue) member_bool(w, "no_requeue", true);
+    if (terms->has_elastic) member_bool(w, "elastic", terms->elastic);
     if (terms->has_lines) member_u64(w, "lines", terms->lines);
     if (terms->has_gang) member_u64(w, "gang", terms->gang);
     if (terms->has_priority) json_key(w, "priority"), json_i64(w, terms->priority);

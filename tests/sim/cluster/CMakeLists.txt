@@ -32,7 +32,7 @@ foreach(symbol store_append store_truncate store_set_vote store_bootstrap store_
                apply_maintenance_follow task_set_generated placement_shelters agent_vacate_due # mutants_maintenance.c
                copy_address_next distributor_follow # networks.c
                batch_earlier batch_startable batch_sweep_due batch_cell_set # mutants_batches.c
-               apply_task_evict apply_task_report apply_kill # likewise
+               apply_task_evict apply_task_report apply_kill preemptibles_follow # likewise
                peers_open peers_close peers_member_set peers_members_keep peers_members_show # peers_switch.c
                peers_send peers_note peers_status peers_round_trip_ms peers_counters peers_check_slow_links # likewise
                masters_health_judge masters_health_survives master_silence_limit_ms # mutants_health.c

@@ -7,6 +7,7 @@
  *   too-many                No more tasks are launched than the batch allows at once.
  *   gang_is_whole           One command launches all members, and none runs on when another has not succeeded.
  *   eviction_is_no_failure  An evicted attempt uses up no retry.
+ *   only_elastic_yields     A task that is evicted for a fair share belongs to an elastic batch.
  *   requeued                With no_requeue, an index that has started is launched again only at its owner's request.
  *   unfinished              After healing every batch ends (batches_owner.c). */
 #include <string.h>
@@ -135,6 +136,15 @@ static void judge_over(struct cluster *c, const struct state *state, struct atte
     if (a->of_gang && !a->finished) judge_peers(c, state, a);
 }
 
+static void judge_yield(struct cluster *c, const struct state *state, uint64_t number) {
+    const struct task *task = state_task(state, number);
+    const struct batch *batch = task != NULL && task->in_batch ? batch_of_task(state, task) : NULL;
+    if (batch == NULL) return;
+    cluster_say(c, NULL, "attempt %s yields to a fair share", task->id);
+    if (!batch->parsed->elastic)
+        cluster_red(c, "only_elastic_yields", "%s is evicted for a fair share, and is not elastic", task->id);
+}
+
 void batches_judge(struct host *h, struct position at, const uint8_t *command, size_t len) {
     struct cluster *c = h->c;
     struct attempts *all = c->world->attempts;
@@ -145,6 +155,8 @@ void batches_judge(struct host *h, struct position at, const uint8_t *command, s
     CHECK(command_batch_add(all->decoded, command, len, &decoded, NULL) == 0);
     if (decoded->type == COMMAND_batch_launch)
         launches_note(c, h->state, state_batch(h->state, decoded->message->batch_launch->batch));
+    for (size_t i = 0; decoded->type == COMMAND_task_evict && i < decoded->message->task_evict->n_for_share; i++)
+        judge_yield(c, h->state, decoded->message->task_evict->for_share[i]);
     for (struct attempt *a = all->items; a < all->items + all->count; a++) {
         if (a->over) continue;
         const struct task *task = state_task(h->state, a->task);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The owner of the batches. Each request is numbered as a fault (nemesis.c). Evictions are the leader's own: they come
- * from priorities, and from the guarantees of quotas.c. Every batch fits the smallest machine, so each must end. */
+ * from priorities, from fair shares, and from the guarantees of quotas.c. Every batch fits the smallest machine, so
+ * each must end. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -57,6 +58,8 @@ static void submit(struct cluster *c, uint64_t earlier, bool has_room) {
     const bool shared = c->cfg.seed / 8 % 2 == 1;
     char *owner = shared ? (char *)owners[nemesis_pick(c, 0, 2)] : NULL;
     terms.has_no_requeue = terms.no_requeue = shared && terms.retries == 0;
+    /* Every other block of sixteen seeds has elastic batches. */
+    terms.has_elastic = terms.elastic = c->cfg.seed / 16 % 2 == 1 && terms.retries < 2;
     if (nemesis_may(c, "the owner submits %s of %s with priority %d", kinds[kind], spec.resources, terms.priority) &&
         has_room)
         REQUEST(c, batch_put, .terms = &terms, .role = role, .owner = owner);

@@ -2,6 +2,7 @@
  * Planted bugs of batches. The linker puts these functions in front of the real ones (mutants.c). */
 #include "../../mutants/mutant.h"
 #include "scheduler/apply/batches/batches.h"
+#include "scheduler/pool/private.h"
 
 __typeof__(batch_earlier) __real_batch_earlier, __wrap_batch_earlier;
 __typeof__(batch_startable) __real_batch_startable, __wrap_batch_startable;
@@ -10,6 +11,7 @@ __typeof__(batch_cell_set) __real_batch_cell_set, __wrap_batch_cell_set;
 __typeof__(apply_task_evict) __real_apply_task_evict, __wrap_apply_task_evict;
 __typeof__(apply_task_report) __real_apply_task_report, __wrap_apply_task_report;
 __typeof__(apply_kill) __real_apply_kill, __wrap_apply_kill;
+__typeof__(preemptibles_follow) __real_preemptibles_follow, __wrap_preemptibles_follow;
 
 const struct batch *__wrap_batch_earlier(const struct state *state, const Conclave__Batches__After *after) {
     return MUTANT(INDEX_UNAWAITED) ? NULL : __real_batch_earlier(state, after);
@@ -56,4 +58,13 @@ bool __wrap_apply_kill(struct apply *a, struct task *task, uint64_t grace_ms) {
         return __real_apply_kill(a, task, grace_ms);
     task_touch(a->state, task);
     return false;
+}
+
+void __wrap_preemptibles_follow(struct pool *pool, struct machine *m, const struct task *task) {
+    const struct batch *of = MUTANT(ALL_ELASTIC) && task->in_batch ? batch_of_task(pool->view.state, task) : NULL;
+    struct batch *batch = (struct batch *)(uintptr_t)of;
+    const bool was_elastic = batch != NULL && batch->elastic;
+    if (batch != NULL) batch->elastic = true;
+    __real_preemptibles_follow(pool, m, task);
+    if (batch != NULL) batch->elastic = was_elastic;
 }

@@ -69,6 +69,7 @@ void serve_explain_batch(struct call *call) {
     struct question q = {.kind = QUESTION_BATCH_WHY, .batch.number = call->args->number};
     if (!batch_asked(call)) return;
     shunned_count(call, &q.batch);
+    q.batch.reclaims = batch_queue_reclaims(offers_queue(call->parts->offers), q.batch.number);
     call_answer(call, &q);
 }
 
@@ -92,6 +93,11 @@ void serve_get_batch_task(struct call *call) {
 void serve_add_batch_lines(struct call *call) {
     const struct batch *batch = batch_asked(call);
     if (batch) batch_lines_serve(call, batch);
+}
+
+void serve_update_batch(struct call *call) {
+    const struct batch *batch = batch_asked(call);
+    if (batch) batch_update_serve(call, batch);
 }
 
 void serve_batch_action(struct call *call) {

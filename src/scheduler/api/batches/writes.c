@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "scheduler/api/batches/identity.h"
+#include "scheduler/agents/agents.h"
 #include "scheduler/api/changes/proposal.h"
 #include "scheduler/api/changes/response_formats.h"
 #include "scheduler/api/handlers.h"
@@ -260,5 +261,34 @@ void batch_change_serve(const struct call *call, const struct batch *batch, cons
                              .by_job = caller_is_job(call->caller) ? (char *)call->caller->job.task : NULL,
                              .has_if_revision = body->has_if_revision, .if_revision = body->if_revision,
                              .n_indices = body->n_indices, .indices = body->indices),
+                     NULL);
+}
+
+/* As in Slurm, whoever may change a batch may lower its time limit, but only an operator may raise it. Apply checks
+ * that again, because another update may be ahead in the log. */
+void batch_update_serve(const struct call *call, const struct batch *batch) {
+    const Conclave__BatchApi__Update *body = change_read(call, batch);
+    if (!body) return;
+    const bool may_extend = !caller_is_job(call->caller) && caller_may(call->caller, RIGHT_OPERATE);
+    const bool sets_time = body->has_time_limit_ms && body->time_limit_ms != batch_time_limit_ms(batch);
+    const struct agent *outdated = sets_time ? agents_with_fixed_time_limit(call->parts->agents, batch) : NULL;
+    if (!body->has_time_limit_ms && !body->has_max_running)
+        call_reply_text(call, 400, "Nothing to update: specify time_limit_ms, max_running or both");
+    else if (body->time_limit_ms > BATCH_TIME_MAX_MS)
+        call_reply_text(call, 400, "time_limit_ms: the time limit must not exceed 365 days; use 0 for no limit");
+    else if (sets_time && !may_extend && batch_time_limit_grows(batch, body->time_limit_ms))
+        call_reply_text(call, 403, "Raising or removing a time limit requires the operate permission: ask an operator");
+    else if (outdated)
+        call_reply_format(call, 409,
+                          "The agent on %.64s is too old to change the time limit of its running task: upgrade it",
+                          outdated->hostname);
+    else
+        call_propose(call,
+                     COMMAND(batch_change, .batch = batch->number, .what = (char *)"update",
+                             .by_job = caller_is_job(call->caller) ? (char *)call->caller->job.task : NULL,
+                             .has_if_revision = body->has_if_revision, .if_revision = body->if_revision,
+                             .has_time_limit_ms = body->has_time_limit_ms, .time_limit_ms = body->time_limit_ms,
+                             .has_max_running = body->has_max_running, .max_running = body->max_running,
+                             .has_may_extend = may_extend, .may_extend = may_extend),
                      NULL);
 }

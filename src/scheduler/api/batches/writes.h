@@ -9,6 +9,7 @@
 
 /* The caller may see the batch. `what` is as in a BatchChange. */
 void batch_lines_serve(const struct call *call, const struct batch *batch);
+void batch_update_serve(const struct call *call, const struct batch *batch);
 void batch_change_serve(const struct call *call, const struct batch *batch, const char *what);
 
 #endif

@@ -196,6 +196,8 @@ enum outcome_code apply_batch_put(struct apply *a, const Conclave__Log__BatchPut
     batch->parent = submitter ? batch_number_in(submitter->id) : 0;
     batch->parent_task = submitter ? submitter->number : 0;
     batch->held = c->held;
+    batch->elastic =
+        c->terms->has_elastic ? c->terms->elastic : !c->terms->no_requeue && role_is_elastic(a->state, role);
     batch->revision = 1;
     batch->since_ms = a->state->cluster_ms;
     batch->created_wall_ms = a->wall_ms;

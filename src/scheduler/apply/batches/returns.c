@@ -17,7 +17,7 @@ void batch_attempt_overtake(struct apply *a, const struct batch *batch, uint32_t
 static bool is_awaited(const struct batch_attempt *of) {
     if (!of->batch || of->batch->removed || batch_phase(of->batch) >= BATCH_CANCELLING) return false;
     const struct batch_cell cell = batch_cell(of->batch, of->place);
-    uint32_t most = of->batch->parsed->max_running;
+    uint32_t most = batch_max_running(of->batch);
     return cell.state == PLACE_WAITING && cell.attempts == of->attempt && (!most || of->batch->running < most);
 }
 

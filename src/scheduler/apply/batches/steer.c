@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Hold, release, cancel, retry and remove. A command does a bounded piece of the work itself, and the leader's sweeps
- * do the rest. */
+ * Hold, release, cancel, retry, update and remove. A command does a bounded piece of the work itself, and the leader's
+ * sweeps do the rest. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -172,6 +172,31 @@ static enum outcome_code retry(struct apply *a, const struct batch *known) {
     return OUTCOME_OK;
 }
 
+static enum outcome_code update(struct apply *a, const struct batch *known, const Conclave__Log__BatchChange *c) {
+    const bool sets_time = c->has_time_limit_ms && c->time_limit_ms != batch_time_limit_ms(known);
+    const bool sets_running = c->has_max_running && c->max_running != batch_max_running(known);
+    if (!sets_time && !sets_running) return OUTCOME_NO_CHANGE;
+    if (batch_phase(known) == BATCH_SUCCEEDED)
+        return apply_refuse(a, "Cannot update batch %" PRIu64 ": it has already succeeded", known->number);
+    if (sets_time && c->time_limit_ms > BATCH_TIME_MAX_MS)
+        return apply_refuse(a, "The time limit must not exceed 365 days");
+    if (sets_time && !c->may_extend && batch_time_limit_grows(known, c->time_limit_ms))
+        return apply_refuse(a, "Raising or removing a time limit requires the operate permission: ask an operator");
+    if (sets_running && c->max_running && c->max_running < known->parsed->gang)
+        return apply_refuse(
+            a, "The concurrency limit cannot be lower than the gang size, because all members run together");
+    struct batch *batch = batch_revise(a, known);
+    if (sets_time) {
+        batch->has_new_time_limit = true;
+        batch->new_time_limit_ms = c->time_limit_ms;
+    }
+    if (sets_running) {
+        batch->has_new_max_running = true;
+        batch->new_max_running = c->max_running;
+    }
+    return OUTCOME_OK;
+}
+
 /* A batch that is gone holds up nobody. So those that still needed its success remember that they cannot have it. */
 static void dependents_break(struct state *state, const struct batch *gone) {
     for (uint64_t number = 0; gone->succeeded < gone->count && (number = batch_dependent_after(gone, number));) {
@@ -213,6 +238,7 @@ enum outcome_code apply_batch_change(struct apply *a, const Conclave__Log__Batch
     if (!strcmp(c->what, "release")) return held_set(a, batch, false);
     if (!strcmp(c->what, "cancel")) return cancel(a, batch);
     if (!strcmp(c->what, "retry")) return retry(a, batch);
+    if (!strcmp(c->what, "update") && a->state->config.level >= BATCH_UPDATE_LEVEL) return update(a, batch, c);
     if (!strcmp(c->what, "remove")) return discard(a, batch);
     return apply_refuse(a, "Invalid batch action '%.20s': expected hold, release, cancel, retry or remove", c->what);
 }

@@ -65,6 +65,8 @@ void batch_brief_write(struct json_writer *w, const struct state *state, const s
     spec_command_write(w, terms->spec);
     json_key(w, "priority"), json_i64(w, terms->priority);
     if (terms->no_requeue) member_bool(w, "no_requeue", true);
+    if (batch->elastic) member_bool(w, "elastic", true);
+    if (batch->count == 1 && batch->running) batch_notice_write(w, state, batch_task_at(state, batch, 0));
     if (state_config(state)->level >= CPU_BINDING_LEVEL)
         member_bool(w, "cpu_binding", role_binds_cpus(state, batch_role(state, batch)));
     if (batch->identity) member_string(w, "identity", job_identity_name(batch->identity));
@@ -106,7 +108,12 @@ static void terms_write(struct json_writer *w, const struct view *view, const st
     Conclave__Services__Spec spec = *batch->parsed->spec;
     Conclave__Services__App app;
     struct buf text;
-    compose_terms_print(w, batch->parsed);
+    Conclave__Batches__Terms terms = *batch->parsed;
+    terms.time_limit_ms = batch_time_limit_ms(batch);
+    terms.max_running = batch_max_running(batch);
+    if (batch->has_new_time_limit) terms.has_time_limit_ms = terms.time_limit_ms != 0;
+    if (batch->has_new_max_running) terms.has_max_running = terms.max_running != 0;
+    compose_terms_print(w, &terms);
     buf_init(&text, RESOURCES_BYTES);
     if (resources_print_text(&batch->policy.need.amounts, &text)) view_fail(w);
     member_text(w, "resources", &text);

@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/reason_codes.h"
+#include "scheduler/state/drain.h"
 
 #define EXAMPLES_MAX 3
 #define RANGES_MAX   100 /* that are named of one cause */
@@ -84,6 +85,18 @@ static void cause_write(struct json_writer *w, uint32_t cause) {
     if (cause < CAUSE_MEMORY) member_u64(w, "exit_status", cause < CAUSE_SIGNAL ? cause : 128 + cause - CAUSE_SIGNAL);
 }
 
+/* A cancellation also marks its tasks as evicted. */
+void batch_notice_write(struct json_writer *w, const struct state *state, const struct task *task) {
+    if (!task || !task->in_batch) return;
+    const struct batch_attempt of = batch_attempt_of(state, task);
+    const struct agent *agent = state_agent(state, task->agent);
+    if (of.batch->cancelled || batch_cell(of.batch, of.place).cause == CAUSE_CANCELLED) return;
+    if (agent && agent_drains(agent))
+        member_string(w, "notice", "drain");
+    else if (task->evicted && !(of.batch->breaking && of.batch->failed > 0))
+        member_string(w, "notice", "eviction");
+}
+
 static void task_members_write(struct json_writer *w, const struct places *p, uint32_t place) {
     static const char *const states[] = {[PLACE_WAITING] = "waiting",
                                          [PLACE_RUNNING] = "running",
@@ -104,6 +117,7 @@ static void task_members_write(struct json_writer *w, const struct places *p, ui
     if (agent) member_string(w, "agent_http", agent->http);
     if (task) member_u64(w, "started_wall_ms", task->created_wall_ms);
     if (task && task_state_terminal(task->state)) member_u64(w, "ended_wall_ms", task->changed_wall_ms);
+    batch_notice_write(w, p->state, task);
     if (note) member_u64(w, "failed_wall_ms", note->wall_ms);
     if (note && p->owned) member_string(w, "message", note->message);
     if (note && p->reads_output) output_write(w, note->output);

@@ -56,9 +56,9 @@ static enum batch_wait terms_say(const struct view *view, const struct batch *b,
                    batch_phase_name(batch_phase(awaited)));
     if (awaited) return SAY(DEPENDENCY, "Waiting for batch %" PRIu64 ".", awaited->number);
     if (batch_startable(view->state, b) == 0)
-        return b->parsed->gang
-                   ? SAY(NONE, "The gang will restart after all of its members have exited.")
-                   : SAY(MAX_RUNNING, "The batch has reached its limit of %" PRIu32 " concurrent tasks.", b->running);
+        return b->parsed->gang ? SAY(NONE, "The gang will restart after all of its members have exited.")
+                               : SAY(MAX_RUNNING, "The batch has reached its limit of %" PRIu32 " concurrent tasks.",
+                                     batch_max_running(b));
     const struct secret *lost =
         spec_secret_lost(view->state, batch_role(view->state, b), b->parsed->spec, &view->soft->keys);
     if (lost)
@@ -184,6 +184,12 @@ enum batch_wait batch_wait_say(const struct view *view, const struct batch *b, i
     if (ahead)
         return SAY(BEHIND, "No machine has free capacity, and batch %" PRIu64 " is ahead in the queue because it %s.",
                    ahead->number, ahead->parsed->priority > b->parsed->priority ? "has a higher priority" : "is older");
+    if (b->elastic && b->evictions)
+        return SAY(
+            FULL,
+            "No machine has free capacity for another task. The batch is elastic, so its tasks are evicted while "
+            "role %s exceeds its fair share and another role is waiting. Run conclave role ls to compare shares.",
+            batch_role(view->state, b));
     return SAY(FULL,
                "No machine has free capacity for another task. The next task will start when running tasks finish.");
 }
@@ -221,6 +227,14 @@ static enum batch_wait avoiding_say(const struct agent *agent, uint32_t machines
     return SAY(AVOIDING, " but succeed elsewhere, so placement on failing machines is limited to three more tasks.");
 }
 
+static enum batch_wait reclaiming_say(const char *role, struct buf *ret) {
+    buf_clear(ret);
+    return SAY(RECLAIMING,
+               "Elastic tasks of other roles are being evicted to give role %s its fair share. The waiting tasks "
+               "start when those have exited, at the latest after their grace period.",
+               role);
+}
+
 void batch_why_write(struct json_writer *w, const struct question *q, const struct view *view) {
     static const char *const kinds[] = {[BATCH_WAIT_NONE] = "none",
                                         [BATCH_WAIT_INPUT] = "input",
@@ -235,7 +249,8 @@ void batch_why_write(struct json_writer *w, const struct question *q, const stru
                                         [BATCH_WAIT_NO_MACHINE] = "no-machine",
                                         [BATCH_WAIT_BEHIND] = "behind",
                                         [BATCH_WAIT_GATHERING] = "gathering",
-                                        [BATCH_WAIT_FULL] = "full"};
+                                        [BATCH_WAIT_FULL] = "full",
+                                        [BATCH_WAIT_RECLAIMING] = "reclaiming"};
     const struct batch *batch = batch_in_sight(view->state, view->caller, q->batch.number);
     int64_t budget = DIAGNOSIS_BUDGET;
     struct misfits misfits;
@@ -248,6 +263,7 @@ void batch_why_write(struct json_writer *w, const struct question *q, const stru
     enum batch_wait wait = batch_wait_say(view, batch, &budget, &reason);
     const struct agent *shunned = state_agent(view->state, q->batch.shunned_agent);
     if (wait == BATCH_WAIT_STARTING && shunned) wait = avoiding_say(shunned, q->batch.shunned, &reason);
+    if (wait >= BATCH_WAIT_LIMIT && q->batch.reclaims) wait = reclaiming_say(batch_role(view->state, batch), &reason);
     member_string(w, "kind", kinds[wait]);
     member_text(w, "reason", &reason);
     buf_done(&reason);

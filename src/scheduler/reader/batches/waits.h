@@ -22,7 +22,8 @@ enum batch_wait {
     BATCH_WAIT_NO_MACHINE,
     BATCH_WAIT_BEHIND,
     BATCH_WAIT_GATHERING,
-    BATCH_WAIT_FULL
+    BATCH_WAIT_FULL,
+    BATCH_WAIT_RECLAIMING /* only batch_why_write can tell it from those before */
 };
 
 /* Both take the machines and batches that they look at from *budget (diagnosis.h). */

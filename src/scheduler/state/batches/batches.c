@@ -55,6 +55,15 @@ const char *batch_phase_name(enum batch_phase phase) {
     return names[phase];
 }
 
+const char *batch_limits_text(const struct batch *batch, char ret[BATCH_LIMITS_BYTES]) {
+    char time[32] = "none", running[16] = "none";
+    if (batch_time_limit_ms(batch))
+        (void)snprintf(time, sizeof time, "%" PRIu64 " s", (batch_time_limit_ms(batch) + 999) / 1000);
+    if (batch_max_running(batch)) (void)snprintf(running, sizeof running, "%" PRIu32, batch_max_running(batch));
+    (void)snprintf(ret, BATCH_LIMITS_BYTES, "time limit %s, concurrency limit %s", time, running);
+    return ret;
+}
+
 const char *batch_cause_text(uint32_t cause, char ret[BATCH_CAUSE_BYTES]) {
     static const char *const texts[BATCH_CAUSES - CAUSE_MEMORY] = {RELEASED_CAUSE_OUT_OF_MEMORY,
                                                                    "out of disk",
@@ -161,9 +170,10 @@ const struct batch *batch_awaited(const struct state *state, const struct batch 
 
 uint32_t batch_startable(const struct state *state, const struct batch *batch) {
     enum batch_phase phase = batch_phase(batch);
-    uint32_t waiting = batch_waiting(batch), most = batch->parsed->max_running;
+    uint32_t waiting = batch_waiting(batch), most = batch_max_running(batch);
     if ((phase != BATCH_WAITING && phase != BATCH_RUNNING) || batch_awaited(state, batch)) return 0;
     if (batch->parsed->gang) return waiting == batch->count ? waiting : 0;
+    if (most && batch->running >= most) return 0; /* An update may have lowered it. */
     return most && most - batch->running < waiting ? most - batch->running : waiting;
 }
 

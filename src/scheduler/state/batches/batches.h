@@ -12,6 +12,7 @@
  *
  * From level 3 on, a place can be cancelled by itself. It has then failed, whether it was running or waiting.
  * From level 5 on, a batch can have no_requeue. A place then fails when its attempt is evicted, lost or unreachable.
+ * From level 6 on, a batch can be elastic, and an update can replace its time limit and its max_running.
  *
  * An attempt is an ordinary task with the id batch-NUMBER.INDEX.ATTEMPT. It belongs to an inner framework that its role
  * has for batches alone. Apply acknowledges its updates, and its TaskInfo is made when it is sent. */
@@ -23,6 +24,7 @@
 #include "scheduler/state/services/services.h"
 
 #define BATCH_LEVEL            2
+#define BATCH_UPDATE_LEVEL     6
 #define STATE_BATCHES_MAX      20000  /* a role with a limit may have a tenth */
 #define BATCHES_SUCCEEDED_KEPT 10000  /* beyond that, or at a bound, a put removes the oldest that has succeeded */
 #define BATCH_LINE_MAX         8192   /* bytes, without the line feed */
@@ -107,11 +109,16 @@ struct batch_cell {
     X(26, run_ms_most, U64)                                                                                            \
     X(27, peak_kib_sum, U64)                                                                                           \
     X(28, peak_kib_most, U64)                                                                                          \
-    X(29, peers, TEXT)         /* of a gang: HOST:PORT of each member of its last attempt, between commas */           \
-    X(30, breaking, FLAG)      /* of a gang: a member has not succeeded, so the others are being ended */              \
-    X(31, environment, SEALED) /* as in its BatchPut, until it has succeeded or is removed */                          \
-    X(1900, identity, U32)     /* JOB_IDENTITY_JOB, JOB_IDENTITY_SUBMIT or 0 (identity.h) */                           \
-    X(1901, parent, U64)       /* the batch that has submitted it, and that batch's task; 0: a user has */             \
+    X(29, peers, TEXT)                /* of a gang: HOST:PORT of each member of its last attempt, between commas */    \
+    X(30, breaking, FLAG)             /* of a gang: a member has not succeeded, so the others are being ended */       \
+    X(31, environment, SEALED)        /* as in its BatchPut, until it has succeeded or is removed */                   \
+    X(1810, elastic, FLAG)            /* by its terms, or by its role at the time of its BatchPut */                   \
+    X(1811, has_new_time_limit, FLAG) /* after an update, these replace the values in its terms; 0: no limit */        \
+    X(1812, new_time_limit_ms, U64)                                                                                    \
+    X(1813, has_new_max_running, FLAG)                                                                                 \
+    X(1814, new_max_running, U32)                                                                                      \
+    X(1900, identity, U32) /* JOB_IDENTITY_JOB, JOB_IDENTITY_SUBMIT or 0 (identity.h) */                               \
+    X(1901, parent, U64)   /* the batch that has submitted it, and that batch's task; 0: a user has */                 \
     X(1902, parent_task, U64)
 
 struct batch {
@@ -204,6 +211,20 @@ static inline bool batch_has_ended(const struct batch *batch) {
 static inline uint32_t batch_waiting(const struct batch *batch) {
     return batch->count - batch->running - batch->succeeded - batch->failed;
 }
+/* These two return the limit that applies now, or 0 if there is none. */
+static inline uint64_t batch_time_limit_ms(const struct batch *batch) {
+    return batch->has_new_time_limit ? batch->new_time_limit_ms : batch->parsed->time_limit_ms;
+}
+static inline uint32_t batch_max_running(const struct batch *batch) {
+    return batch->has_new_max_running ? batch->new_max_running : batch->parsed->max_running;
+}
+/* Whether this time limit would let attempts run for longer than the present one does. */
+static inline bool batch_time_limit_grows(const struct batch *batch, uint64_t limit_ms) {
+    return batch_time_limit_ms(batch) != 0 && (limit_ms == 0 || limit_ms > batch_time_limit_ms(batch));
+}
+#define BATCH_LIMITS_BYTES 96
+/* "time limit 90 s, concurrency limit none" */
+const char *batch_limits_text(const struct batch *batch, char ret[BATCH_LIMITS_BYTES]);
 #define BATCH_CAUSE_BYTES 48
 const char *batch_cause_text(uint32_t cause, char ret[BATCH_CAUSE_BYTES]); /* "exit status 3", "out of memory" */
 

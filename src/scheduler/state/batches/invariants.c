@@ -77,7 +77,12 @@ static const char *progress_fault(const struct state *state, const struct batch 
     const Conclave__Batches__Terms *terms = batch->parsed;
     bool sheds_input = batch->removed || batch_phase(batch) == BATCH_SUCCEEDED;
     if (batch->running != batch->tasks.count) return "a place runs without a task";
-    if (terms->max_running && batch->running > terms->max_running) return "more tasks run than their batch allows";
+    if (terms->max_running && !batch->has_new_max_running && batch->running > terms->max_running)
+        return "more tasks run than their batch allows";
+    if ((batch->elastic || batch->has_new_time_limit || batch->has_new_max_running) &&
+        state_config(state)->level < BATCH_UPDATE_LEVEL)
+        return "a batch that is elastic or updated below its feature level";
+    if (batch->new_time_limit_ms > BATCH_TIME_MAX_MS) return "the updated time limit of a batch";
     if (batch->received > terms->lines || lines_kept(batch) > batch->received ||
         (lines_kept(batch) < batch->received && !sheds_input))
         return "the lines of a batch";
