@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The clock of the only master is ahead for a few seconds. Schedules resume when it is corrected."""
+"""The clock of a master is ahead for a few seconds. Schedules resume when it is corrected."""
 
 import os
 import time
@@ -51,3 +51,22 @@ def test_snapshots_and_backups_resume(monkeypatch):
         until("the backup is repeated", lambda: "backup of the cluster dated" in bed.text("events"))
         until("the volume is uploaded", lambda: "rows was created." in bed.text("events").partition("rows dated")[2])
         assert not is_future(cluster_backup_ms(bed))
+
+
+def test_the_leaders_clock_alone_starts_no_roll():
+    bed = Testbed(isolate("test_clock_jump_roll") / "c", masters=3)
+    for master in bed.masters:
+        faketime.clock_fake(master, 0)
+    days = ",".join(str(time.gmtime(time.time() + AHEAD_S + n * 86400).tm_mday) for n in range(-1, 4))
+
+    def rolls():
+        return [one for one in bed.get("operations")["operations"] if one["kind"] == "roll"]
+
+    with bed:
+        bed.cli("maintenance", "roll", "--run", "true", "--schedule", f"* * {days} * *", "--yes")
+        faketime.clock_set(until("a leader", bed.cluster.leader), AHEAD_S)
+        until("the alert", lambda: "CLOCK" in bed.text("events"))
+        assert not rolls()
+        for master in bed.masters:
+            faketime.clock_set(master, AHEAD_S)
+        until("a roll", rolls)

@@ -108,6 +108,12 @@ bool connection_met_other_cluster(CURL *easy) {
            result == OTHER_CLUSTER;
 }
 
+bool connection_met_wrong_dates(CURL *easy) {
+    long result = 0;
+    return curl_easy_getinfo(easy, CURLINFO_SSL_VERIFYRESULT, &result) == CURLE_OK &&
+           (result == X509_V_ERR_CERT_NOT_YET_VALID || result == X509_V_ERR_CERT_HAS_EXPIRED);
+}
+
 static CURLcode on_tls_context(CURL *easy, void *context, void *unused) {
     (void)easy, (void)unused;
     tls_demand_master(context);

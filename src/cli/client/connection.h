@@ -32,5 +32,7 @@ bool connection_is_plain(void);
 CURL *connection_open(const char *host_port, const char *path, bool anonymous);
 /* Returns whether the handshake failed because the server is a master of another cluster with the same CA. */
 bool connection_met_other_cluster(CURL *easy);
+/* Whether the server's certificate was rejected because it has expired or is not valid yet. */
+bool connection_met_wrong_dates(CURL *easy);
 
 #endif

@@ -148,6 +148,11 @@ void transfer_finish(const struct transfer *t, CURLcode code) {
                       "%s belongs to another cluster than your login, so no token was sent: check your network and "
                       "conclave context ls. If the cluster was recreated, remove its context and log in again",
                       host_port);
+    else if (code == CURLE_PEER_FAILED_VERIFICATION && connection_met_wrong_dates(easy))
+        (void)err_set(&a->err, ERR_FORBIDDEN,
+                      "%s: the server certificate is not trusted, because it has expired or is not valid yet: compare "
+                      "date -u here and on the masters",
+                      host_port);
     else if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE)
         (void)err_set(&a->err, ERR_FORBIDDEN,
                       "%s: the server certificate is not trusted: pass --ca FILE (/etc/conclave/ca.pem on a master), "

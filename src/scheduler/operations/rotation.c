@@ -50,8 +50,8 @@ void rotation_describe(const struct op_view *view, const char *const *phases, si
         if (i < current || has_succeeded) state = "done";
         if (phases[i]) op_report_step(view, ret, phases[i], state, NULL);
     }
-    ret->notes = plan->notes;
-    ret->n_notes = plan->n_notes;
+    for (size_t i = 0; i < plan->n_notes; i++)
+        FIELD_APPEND(view->arena, ret, notes, plan->notes[i]);
 }
 
 void name_list_add(struct name_list *list, const char *fmt, ...) {

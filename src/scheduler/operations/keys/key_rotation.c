@@ -120,7 +120,7 @@ static void key_distribute(struct op_run *run, Progress *p) {
     }
     phase_set(p, PHASE(ACTIVATE));
     FIELD_SET(p, recovery_key, sealed.sealed);
-    op_ask(run, "Have you stored the new recovery key outside the cluster? conclave key show prints it.");
+    op_ask(run, "Have you stored the new recovery key outside the cluster? To print it, run conclave key show");
 }
 
 static char *recovery_key_open(const struct leader *lead, const Progress *p, struct arena *arena) {
@@ -408,7 +408,12 @@ static void describe(const struct op_view *view, OpReport *ret) {
                                   [PHASE(RETIRE)] = "retire the old key",
                                   [PHASE(BACK_UP)] = has_backups ? "back up everything into new repositories" : NULL,
                                   [PHASE(ERASE)] = "erase the old values from the masters' files"};
-    rotation_describe(view, phases, ARRAY_SIZE(phases), ((const Progress *)view->progress)->phase, ret);
+    const Progress *p = view->progress;
+    rotation_describe(view, phases, ARRAY_SIZE(phases), p->phase, ret);
+    if (view->op && view->op->status == OP_CANCELED && p->has_recovery_key && p->phase == PHASE(ACTIVATE))
+        FIELD_APPEND(view->arena, ret, notes,
+                     (char *)"Keep the old recovery key, because the new one may never have come into use; conclave "
+                             "backup key prints the current one.");
 }
 
 const struct op_driver key_rotation_driver = {.plan = &conclave__rotation__plan__descriptor,

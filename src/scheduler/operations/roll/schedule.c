@@ -49,6 +49,7 @@ void schedules_tick(struct master_parts *parts, uint64_t wall_ms) {
     char why[OP_TEXT_MAX];
     struct arena arena;
     if (!state_op_unfinished(state, OP_SCHEDULE) || op_begin_is_blocked(state, OP_ROLL, why, sizeof why)) return;
+    if (!replica_clock_agreed(parts->lead->replica, wall_ms)) return; /* Hosts would reboot outside their window. */
     arena_init(&arena, OP_ARENA_BYTES);
     for (const struct cluster_op *op = NULL; (op = state_op_after(state, op));) {
         const RollPlan *plan = op->status == OP_SCHEDULED ? protobuf_load(&conclave__roll__plan__descriptor,
