@@ -21,7 +21,7 @@ int tls_key_pair_make(struct tls_key_pair *ret, struct err *err);
 
 struct tls_validity {
     int64_t seconds;
-    int64_t age_s; /* for tests: it begins and ends so much earlier */
+    int64_t age_s; /* it begins and ends so much earlier */
 };
 
 struct tls_subject {

@@ -86,10 +86,17 @@ def site(where):
             assert not CRASH.findall(node.log.read_text())
 
 
+def valid_from_s(bundle: str) -> int:
+    context = ssl.create_default_context(cadata=bundle)
+    return min(ssl.cert_time_to_seconds(ca["notBefore"]) for ca in context.get_ca_certs())
+
+
 def assert_replaced(site, old: str) -> None:
     [new] = {site.bundle(node) for node in site.masters + site.agents}
     assert new.count(BEGIN) == 1 and new not in old
     assert not list(site.where.glob("*-tls/*.next"))
+    # Otherwise no host could start after a clock that was ahead during the rotation has been corrected.
+    assert abs(valid_from_s(new) - valid_from_s(old)) <= 1
     for name in "ca.pem", "ca.key":
         stored = backed_up(site, site.key, f"/{name}")
         assert {(site.files(master) / name).read_text() for master in site.masters} == {stored}

@@ -5,8 +5,10 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/whole_file.h"
 
 #define CA_LIFETIME_S (INT64_C(3650) * 86400)
@@ -34,8 +36,18 @@ static bool bundle_has_key(const char *bundle, const char *key) {
     return false;
 }
 
+/* A new CA is valid from the same time as the old one. A certificate that was issued with a wrong clock is renewed when
+ * the clock is corrected, but a CA that lies in the future would keep every host from starting. */
+static struct tls_validity validity_choose(const struct tls_authority *old) {
+    struct tls_cert_info info;
+    const int64_t now_s = (int64_t)(clock_wall_ms() / 1000);
+    int64_t age_s = 0;
+    if (tls_cert_describe(old->bundle, &info) == 0) age_s = MAX(0, now_s - TLS_BACKDATE_S - info.begins_wall_s);
+    return (struct tls_validity){.seconds = age_s + CA_LIFETIME_S, .age_s = age_s};
+}
+
 int ca_files_create(const struct master_parts *parts, char ret_certificate[TLS_PEM_MAX], struct err *err) {
-    const struct tls_validity validity = {.seconds = CA_LIFETIME_S};
+    const struct tls_validity validity = validity_choose(parts->issuer.ca);
     struct tls_key_pair pair;
     char path[PATH_MAX];
     int rc = tls_key_pair_make(&pair, err);
