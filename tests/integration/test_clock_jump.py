@@ -54,19 +54,20 @@ def test_snapshots_and_backups_resume(monkeypatch):
 
 
 def test_the_leaders_clock_alone_starts_no_roll():
-    bed = Testbed(isolate("test_clock_jump_roll") / "c", masters=3)
+    bed = Testbed(isolate("test_clock_jump_roll") / "c", masters=3, tls=True)
     for master in bed.masters:
         faketime.clock_fake(master, 0)
-    days = ",".join(str(time.gmtime(time.time() + AHEAD_S + n * 86400).tm_mday) for n in range(-1, 4))
+    ahead_s = 6 * 3600
+    hours = ",".join(str(time.gmtime(time.time() + ahead_s + n * 3600).tm_hour) for n in (0, 1))
 
     def rolls():
         return [one for one in bed.get("operations")["operations"] if one["kind"] == "roll"]
 
     with bed:
-        bed.cli("maintenance", "roll", "--run", "true", "--schedule", f"* * {days} * *", "--yes")
-        faketime.clock_set(until("a leader", bed.cluster.leader), AHEAD_S)
+        bed.cli("maintenance", "roll", "--run", "true", "--schedule", f"* {hours} * * *", "--yes")
+        faketime.clock_set(until("a leader", bed.cluster.leader), ahead_s)
         until("the alert", lambda: "CLOCK" in bed.text("events"))
         assert not rolls()
         for master in bed.masters:
-            faketime.clock_set(master, AHEAD_S)
+            faketime.clock_set(master, ahead_s)
         until("a roll", rolls)
