@@ -57,17 +57,23 @@ def test_the_leaders_clock_alone_starts_no_roll():
     bed = Testbed(isolate("test_clock_jump_roll") / "c", masters=3, tls=True)
     for master in bed.masters:
         faketime.clock_fake(master, 0)
-    ahead_s = 6 * 3600
-    hours = ",".join(str(time.gmtime(time.time() + ahead_s + n * 3600).tm_hour) for n in (0, 1))
+    now = time.gmtime()
+    schedule = f"{now.tm_min} {(now.tm_hour + 6) % 24},{(now.tm_hour + 12) % 24} * * *"
 
     def rolls():
         return [one for one in bed.get("operations")["operations"] if one["kind"] == "roll"]
 
+    def advance(masters, hours):
+        for master in masters:
+            faketime.clock_set(master, hours * 3600)
+
     with bed:
-        bed.cli("maintenance", "roll", "--run", "true", "--schedule", f"* {hours} * * *", "--yes")
-        faketime.clock_set(until("a leader", bed.cluster.leader), ahead_s)
+        bed.cli("maintenance", "roll", "--run", "true", "--schedule", schedule, "--yes")
+        advance(bed.masters, 6)
+        [first] = until("the first roll", rolls)
+        bed.cli("operation", "cancel", first["number"])
+        advance([until("a leader", bed.cluster.leader)], 12)
         until("the alert", lambda: "CLOCK" in bed.text("events"))
-        assert not rolls()
-        for master in bed.masters:
-            faketime.clock_set(master, ahead_s)
-        until("a roll", rolls)
+        assert len(rolls()) == 1
+        advance(bed.masters, 12)
+        until("the second roll", lambda: len(rolls()) == 2)
