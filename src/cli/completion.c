@@ -11,6 +11,7 @@
 #include "cli/batch/commands.h"
 #include "cli/client/contexts.h"
 #include "cli/client/lookup.h"
+#include "cli/service/points/client.h"
 #include "cli/service/project.h"
 #include "cli/service/volume_find.h"
 #include "scheduler/events/event.h"
@@ -18,6 +19,7 @@
 #include "services/body/tree.h"
 
 #define CLUSTER_WAIT_S 2 /* for ids; the shell takes no key meanwhile */
+#define STACKS_MAX     1000
 
 /* What values may be, by the name that the help gives them. A name such as "bash|zsh" needs no row. */
 static const struct {
@@ -101,6 +103,36 @@ static void volumes_offer(struct line *l, const struct options *o) {
     arena_done(&c.arena);
 }
 
+static void points_offer(struct line *l, const struct options *o) {
+    struct service_client c = {.o = *o, .shows_only = true};
+    PointList *list = NULL;
+    arena_init(&c.arena, CLIENT_ANSWER_MAX);
+    int rc = points_get(&c, &(struct volume_query){.name = l->operand}, &c.arena, &list);
+    for (size_t i = 0; rc == 0 && i < list->n_points; i++) {
+        const PointRow *point = list->points[i];
+        char time[32];
+        offer(l, point->id, wall_text(point->created_wall_ms, time));
+        if (point->name && *point->name) offer(l, point->name, time);
+    }
+    arena_done(&c.arena);
+}
+
+static void stacks_offer(struct line *l, const struct options *o) {
+    struct service_client c = {.o = *o, .shows_only = true};
+    Conclave__Catalog__Stacks *list = NULL;
+    arena_init(&c.arena, CLIENT_ANSWER_MAX);
+    int rc = service_get(&c, API(list_stacks, &list, .limit = STACKS_MAX));
+    for (size_t i = 0; rc == 0 && i < list->n_stacks; i++)
+        offer(l, list->stacks[i]->name, "");
+    arena_done(&c.arena);
+}
+
+/* The HOST of login, join and clone is the address of a master. */
+static bool names_agent(const struct line *l, const char *name) {
+    if (!strcmp(name, "MACHINE")) return true;
+    return !strcmp(name, "HOST") && l->command->verb && strcmp(l->command->noun, "clone") != 0;
+}
+
 static void ids_offer(struct line *l, const char *noun) {
     struct options o = {.masters_text = l->masters, .context = l->context};
     struct err err;
@@ -108,12 +140,14 @@ static void ids_offer(struct line *l, const char *noun) {
     (void)signal(SIGALRM, on_alarm);
     (void)alarm(CLUSTER_WAIT_S);
     bool known = options_masters_read(&o, &err) == 0;
-    if (known) lookup_each(&o, noun, l->typed + l->kept, offer, l);
+    if (known) lookup_each(&o, names_agent(l, noun) ? "agent" : noun, l->typed + l->kept, offer, l);
     if (known && (strstr(noun, "SERVICE") || strstr(noun, "JOB"))) service_each(&o, strstr(noun, "JOB"), offer, l);
     if (known && !strcmp(l->command->noun, "logs") && !strcmp(noun, "SERVICE") && strchr(l->typed, '.'))
         lookup_each(&o, "task", l->typed, offer, l);
     if (known && !strcmp(noun, "VERSION") && l->operand) versions_offer(l, &o);
     if (known && !strcmp(noun, "VOLUME")) volumes_offer(l, &o);
+    if (known && !strcmp(noun, "POINT") && l->operand) points_offer(l, &o);
+    if (known && !strcmp(noun, "STACK")) stacks_offer(l, &o);
     if (known && !strncmp(noun, "BATCH", strlen("BATCH"))) batch_names_each(&o, offer, l);
     (void)alarm(0);
 }

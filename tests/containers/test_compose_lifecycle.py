@@ -108,6 +108,7 @@ def test_project_discovery_and_completion(site):
     for words, expected in {"-p x sto": "stop", "-p x up --no-d": "--no-deps", "restart mo": "more"}.items():
         offered = subprocess.check_output([BINARY, "complete", "compose", *words.split()], text=True)
         assert offered.split()[0] == expected
+    assert subprocess.check_output([BINARY, "complete", "compose", "-f", "compose.yaml", "logs", "w"]) == b"web\t\n"
 
 
 def test_create_and_no_deps(site):

@@ -122,6 +122,14 @@ def test_a_snapshot_is_saved_and_restored_and_the_restore_is_undone(bed):
     write(bed, "wiki", "old")
     task = bed.copies("wiki-db")[0]["task"]
     [taken] = json.loads(bed.must("volume", "snapshot", "--stack", "wiki", "--json"))["volumes"]
+    for line, offered in {
+        "volume restore wiki_rows --from": taken["point"],
+        "stack rollback": "wiki",
+        "backup test": "wiki",
+        "drill machine": bed.copies("wiki-db")[0]["host"],
+    }.items():
+        # Completion gives up on a slow cluster.
+        bed.until(line, lambda line=line, offered=offered: f"{offered}\t" in bed.must("complete", *line.split(), ""))
     write(bed, "wiki", "new")
     assert "--snapshot" in bed.cli("volume", "save", "wiki_rows", bed.where / "out.tar", status=1).stderr
     assert saved(bed, "wiki_rows", "--snapshot") == "new"

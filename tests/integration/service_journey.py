@@ -521,6 +521,7 @@ def a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster() -> None:
     f.close()
     typed("conclave dev pause leader", "doubled: 0, restarted: 0")
     check("paused" not in typed("conclave dev up", "3 masters"), "dev up leaves a master paused")
+    typed("conclave dev kill m2 && conclave dev up && conclave hash", "AGREE")
     typed(f"conclave cert master --dir pki --cluster-id {'1' * 32} --node 4", "tls/ for conclave dev", status=1)
     typed("conclave snapshot save saved && conclave snapshot restore --peers 1=127.0.0.11 saved 1=restored", "kill every running task")
     typed("conclave dev kill m3 && conclave members remove 3")

@@ -165,6 +165,7 @@ class Screens:
         self.page.get_by_label("Follow").uncheck()      # so that no new line scrolls it
         self._with_log("log.style.maxHeight = log.style.minHeight = '40px'")
         self.tab.look("light", 390)
+        check(self.page.locator(".log span").first.bounding_box()["width"] > 280, "log lines are narrow on a phone")
         wait_until("the log is at its end", 30, lambda: self._with_log("log.scrollHeight - log.scrollTop - log.clientHeight < 2"))
         self.tab.look("light", 1366)
         self.page.get_by_label("Filter lines").fill("LISTEN")

@@ -19,10 +19,13 @@
 #include "agent/names/relay.h"
 #include "agent/shim/shim.h"
 #include "base/clock.h"
+#include "cli/client/api.h"
 #include "cli/client/client.h"
 #include "cli/cluster/status.h"
 #include "wire/resources_need.h"
 #include "wire/resources_use.h"
+
+#define FOLLOWERS_MS 10000
 
 /* Copies the last line of the node's log, which says why it ended. */
 static void last_words(const struct dev_node *node, char *ret, size_t size) {
@@ -188,6 +191,28 @@ static int nodes_check(const struct dev_cluster *c, struct err *err) {
     return 0;
 }
 
+static bool masters_know_leader(const struct dev_cluster *c) {
+    bool all = true;
+    for (unsigned i = 0; all && i < DEV_MASTERS; i++) {
+        if (dev_node_state(&c->nodes[i]) != DEV_RUNNING) continue;
+        const Conclave__Admin__Status *own = NULL;
+        char address[HOST_PORT_MAX];
+        struct arena arena;
+        dev_node_http(&c->nodes[i], address);
+        arena_init(&arena, CLIENT_ANSWER_MAX);
+        api_read_from(address, API(get_status, &own), 500, &arena);
+        all = own && own->leader;
+        arena_done(&arena);
+    }
+    return all;
+}
+
+/* The cluster is usable without a follower, so one that stays away is no error. */
+static void followers_await(const struct dev_cluster *c) {
+    for (const uint64_t end = clock_mono_ms() + FOLLOWERS_MS; clock_mono_ms() < end && !masters_know_leader(c);)
+        (void)usleep(20000);
+}
+
 int dev_wait_ready(const struct dev_cluster *c, unsigned agents, unsigned timeout_ms, struct err *err) {
     struct options o = {0};
     uint64_t end = clock_mono_ms() + timeout_ms;
@@ -200,6 +225,7 @@ int dev_wait_ready(const struct dev_cluster *c, unsigned agents, unsigned timeou
         int rc = s ? dev_status_check(c, s, err) : 0;
         arena_done(&arena);
         if (rc == 0) rc = nodes_check(c, err);
+        if (rc == 0 && ready) followers_await(c);
         if (rc || ready) return rc;
         (void)usleep(20000);
     }

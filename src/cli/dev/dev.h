@@ -63,7 +63,7 @@ int dev_node_signal(const struct dev_node *node, int signal, struct err *err);
 unsigned dev_end_tasks(const struct dev_cluster *c, bool by_force);
 /* Returns the master with this id, or the first one if there is none. */
 const struct dev_node *dev_master(const struct dev_cluster *c, uint64_t id);
-/* Waits until a leader is ready and `agents` agents are connected to it. */
+/* Waits until a leader is ready, `agents` agents are connected to it, and the running masters know it. */
 int dev_wait_ready(const struct dev_cluster *c, unsigned agents, unsigned timeout_ms, struct err *err);
 
 /* Counts the starts of all task ids beyond their first. Returns a negative code if it cannot. */

@@ -198,10 +198,11 @@ void usage_begin(const struct verb *c) {
 
 void verb_flags_visit(const struct verb *c, void (*visit)(const struct flag *flags, void *ctx), void *ctx) {
     const struct verb *before = running;
+    const __typeof__(visitor) outer = visitor; /* The visitor of conclave compose visits the flags of its verb. */
     char *argv[] = {(char[]){"conclave"}, (char[]){"--help"}, NULL};
     visitor.visit = visit, visitor.ctx = ctx;
     usage_begin(c);
     (void)c->run(2, argv);
-    visitor.visit = NULL, visitor.ctx = NULL;
+    visitor = outer;
     running = before;
 }
