@@ -1,9 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Slurm jobs on two machines. tests/slurm/two_nodes.py compares the options of srun with Slurm's."""
 
-import socket
-import ssl
-
 import pytest
 from marks import needs_root
 from multi_node_site import multi_node_site
@@ -107,11 +104,8 @@ def test_steps_need_the_key_of_the_job_but_no_leader(bed, site):
 srun bash -c 'touch ready$SLURM_PROCID; await go; echo survived' && srun echo started && touch done"""
     number = start(site, body)
     until("the step has started", lambda: len(list(site.home.glob("ready?"))) == 2)
-    host, port = site.lines("peers")[0].split(",")[1].split(":")
-    stranger = ssl.create_default_context()
-    stranger.check_hostname, stranger.verify_mode = False, ssl.CERT_NONE
-    with socket.create_connection((host, int(port))) as plain, pytest.raises((ssl.SSLError, ConnectionError)):
-        stranger.wrap_socket(plain)
+    stranger = f"openssl s_client -brief -psk {'00' * 32} -psk_identity 'attempt 1 member 1' -connect"
+    assert "alert" in site.run(f"{stranger} {site.lines('peers')[0].split(',')[1]}", status=1).stderr
     leader = bed.leading()
     killed = [leader, next(master for master in bed.masters if master is not leader)]
     for master in killed:

@@ -33,6 +33,10 @@ EXAMPLES = {
     "Spark": "campaigns/spark/test_spark.py",
     "Dask": "submitters/test_submitters.py",
     "Snakemake": "submitters/test_submitters.py",
+    "PyTorch": "slurm/test_programs.py",
+    "Ray": "slurm/test_programs.py",
+    "Open MPI": "slurm/test_programs.py",
+    "submitit": "slurm/test_programs.py",
 }
 FIREWALL_TEST = "containers/test_firewalls.py"
 # For each command: the test that runs it, and the call in that test.

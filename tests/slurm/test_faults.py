@@ -58,6 +58,17 @@ def test_a_power_cut_ends_or_requeues_the_whole_job(bed, site, member, requeues)
     assert [line for line in site.lines("out") if line != "Terminated"] == ["attempt 0", "attempt 1"][: 1 + requeues]
 
 
+def test_a_drain_requeues_the_whole_job(bed, site):
+    number = start(site)
+    drained = site.lines("host1")[0]
+    bed.cli("agent", "drain", "--within", "1s", drained)
+    try:
+        state_await(site, number, "PENDING")
+    finally:
+        bed.cli("agent", "undrain", drained)
+    state_await(site, number, "COMPLETED")
+
+
 def test_a_step_survives_a_restart_of_its_agent(bed, site):
     site.write("job.sh", SCRIPT.replace("exec sleep 1000", "until [ -e go ]; do sleep 0.1; done"))
     number = start(site)

@@ -3,16 +3,14 @@
 
 `./dev campaign multi-node programs` installs them, and runs this. MULTI_NODE_VENV names their virtual environment."""
 
-import ast
 import os
 import pathlib
-import re
 import shutil
 import subprocess
 
 import conda_forge
 import pytest
-from cluster import TOP
+from data_teams import Example, example
 from multi_node_site import multi_node_site
 
 PROGRAMS = pathlib.Path(__file__).parent / "programs"
@@ -49,43 +47,39 @@ def site(cluster):
     return made
 
 
-def example(heading: str, language: str) -> str:
-    guide = (TOP / "docs" / "DATA-TEAMS.md").read_text()
-    found = re.search(rf"^## {heading}\n.*?^```{language}\n(.*?)^```", guide, re.M | re.S)
-    assert found, f"the guide has no example for {heading}"
-    return found[1]
-
-
-def results(site, script: str) -> list[list[str]]:
-    site.write("job.sh", script)
-    site.run("sbatch --wait job.sh", timeout=900)
-    [output] = site.home.glob("slurm-*.out")
-    found = sorted(line.split()[1:] for line in site.lines(output.name) if line.startswith("result "))
-    assert found, output.read_text()
-    return found
+def results(site, job: Example) -> list[list[str]]:
+    """Types the example's commands, waits for its job, and returns the lines of its output that begin with "result"."""
+    job.save(site.home)
+    printed = [site.out(f"set -e\n{script}") for script in job.scripts][-1]
+    assert printed.split()[:-1] == job.output.split()[:-1]
+    number = printed.split()[-1]
+    site.run(f"conclave batch wait {number}", timeout=900)
+    return sorted(line.split()[1:] for line in site.lines(f"slurm-{number}.out") if line.startswith("result "))
 
 
 def test_torchrun(site):
-    ranks, sizes, hosts, weights = zip(*results(site, example("PyTorch", "bash")), strict=True)
+    ranks, sizes, hosts, weights = zip(*results(site, example("PyTorch")), strict=True)
     assert ranks == ("0", "1", "2", "3") and set(sizes) == {"4"}
     assert sorted(hosts) == ["a1", "a1", "a2", "a2"] and len(set(weights)) == 1
 
 
 @pytest.mark.parametrize("form", ["guide", "symmetric-run"])
 def test_ray(site, form):
-    script = example("Ray", "bash") if form == "guide" else RAY_SYMMETRIC
-    assert results(site, script) == [["a1"], ["a1"], ["a2"], ["a2"]]
+    job = example("Ray")
+    if form == "symmetric-run":
+        job.files["tune.sh"] = RAY_SYMMETRIC
+    assert results(site, job) == [["a1"], ["a1"], ["a2"], ["a2"]]
 
 
 def test_mpirun(site, cluster):
     prefix = cluster[1]
     flags = [f"-I{prefix}/include", f"-L{prefix}/lib", f"-Wl,-rpath,{prefix}/lib", "-lmpi"]
     subprocess.run(["cc", "-o", "solver", "solver.c", *flags], cwd=site.home, check=True)
-    ranks, sums, hosts = zip(*results(site, example("Open MPI", "bash")), strict=True)
+    ranks, sums, hosts = zip(*results(site, example("Open MPI")), strict=True)
     assert ranks == ("0", "1", "2", "3") and set(sums) == {"6"} and sorted(hosts) == ["a1", "a1", "a2", "a2"]
 
 
 def test_submitit(site):
-    site.write("submit.py", example("submitit", "python"))
-    ranks, hosts = zip(*ast.literal_eval(site.out("python submit.py")), strict=True)
-    assert ranks == (0, 1, 2, 3) and sorted(hosts) == ["a1", "a1", "a2", "a2"]
+    program = example("submitit")
+    program.save(site.home)
+    assert site.run("".join(program.scripts)).stdout == program.output

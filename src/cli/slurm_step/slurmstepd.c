@@ -13,7 +13,8 @@
 #include "cli/slurm_step/link.h"
 #include "cli/slurm_step/srun.h"
 
-#define NAME_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+#define HELLO_RETRIES 3
+#define NAME_LETTERS  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
 
 /* Sends one request, and closes the link. */
 static bool exchange(struct step_link *link, const StepFrame *request, bool *ret_resolved) {
@@ -49,9 +50,11 @@ static int members_await(const struct step_job *job, struct err *err) {
         for (unsigned i = 0; named && i < job->count; i++)
             if (i != member) others[hello.n_names++] = names[i];
         bool resolved = false;
-        do {
+        for (unsigned tries = 0;; tries++) {
             if (step_link_await(&link, job, member, err)) return err->code;
-        } while (!exchange(&link, &hello, &resolved));
+            if (exchange(&link, &hello, &resolved)) break;
+            if (tries == HELLO_RETRIES) return err_set(err, ERR_IO, "node %u of the job does not respond", member);
+        }
         named &= resolved;
     }
     for (unsigned i = 0; i < job->count; i++)
@@ -83,7 +86,7 @@ static int job_end(struct step_job *job, struct err *err) {
         bool ignored;
         for (int rc; (rc = step_link_connect(&link, job, member, err)) != ERR_CLOSED; (void)sleep(1)) {
             if (rc == 0 && exchange(&link, &end, &ignored)) break;
-            if (rc && clock_mono_ms() > end_ms) return rc;
+            if (clock_mono_ms() > end_ms) return err_set(err, ERR_IO, "cannot end the job on node %u", member);
         }
     }
     return 0;
