@@ -41,7 +41,7 @@ def busy(spark, number):
         time.sleep(0 if (WHERE / f"{number}.open").exists() else 4)
         return n % 10, n * n
 
-    sums = spark.sparkContext.range(300, numSlices=300).map(work).reduceByKey(operator.add, 2)
+    sums = spark.sparkContext.range(200, numSlices=200).map(work).reduceByKey(operator.add, 2)
     return sum(sums.values().collect())
 
 

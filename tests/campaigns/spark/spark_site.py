@@ -120,7 +120,7 @@ class Site(Testbed):
         for app in self.applications:
             app.kill()
         self.hosts.heal()
-        for batch in self.get("batches?state=active")["batches"]:
+        for batch in self.get("batches?state=active&limit=1000")["batches"]:
             self.api("POST", f"batches/{batch['number']}/cancel", {})
         until("no batch is active", lambda: not self.get("batches?state=active")["batches"], PATIENCE, 1)
 
@@ -175,7 +175,7 @@ class Application:
         self.until(f"{count} executors run {stage} tasks", lambda: len({e for _, e in self.attempts(stage)}) >= count)
 
     def batches(self, state: str = "all") -> list[dict]:
-        return self.site.get(f"batches?state={state}&name={self.result('started')}")["batches"]
+        return self.site.get(f"batches?state={state}&limit=1000&name={self.result('started')}")["batches"]
 
     def running(self) -> int:
         return sum(batch["running"] for batch in self.batches("active"))

@@ -44,6 +44,11 @@ def machine_of(site, executor):
     return next(machine for machine in site.machines if name in (machine.name, machine.host))
 
 
+def working(app):
+    """The executors that have finished a task."""
+    return set(re.findall(r"Finished task .* \(executor (\d+)\)", app.log()))
+
+
 def kill_leader(site):
     """The old leader stays down."""
     old = next(machine for machine in site.machines if site.leader().startswith(f"{machine.host}:"))
@@ -108,24 +113,24 @@ def test_two_teams_converge_to_their_weights(site):
     red = site.application("red", DYNAMIC | {"spark.task.maxFailures": 1}, OLDEST)
     blue = site.application("blue", DYNAMIC | {"spark.task.maxFailures": 1}, NEWEST)
     red.begin("busy")
-    red.until("red uses the whole pool", lambda: red.log().count("Registered executor") >= 6)
+    red.until("red uses the whole pool", lambda: len(working(red)) == 6)
     assert blue.batches() == []
 
     began = time.monotonic()
     blue.begin("busy")
     blue.until("the shares are 2 to 4", lambda: (red.running(), blue.running()) == (2, 4))
     seconds = time.monotonic() - began
-    blue.until("blue's executors work", lambda: blue.log().count("Registered executor") >= 4)
-    print(f"shares of 2 to 4 after {seconds:.0f} s; all executors registered after {time.monotonic() - began:.0f} s")
+    blue.until("blue's executors work", lambda: len(working(blue)) >= 4)
+    print(f"shares of 2 to 4 after {seconds:.0f} s; all had finished a task after {time.monotonic() - began:.0f} s")
     assert seconds < 60 and (red.running(), blue.running()) == (2, 4)
 
     for app in red, blue:
         app.open("open")
     for app in red, blue:
-        assert app.result(1) == sum(n * n for n in range(300))
+        assert app.result(1) == sum(n * n for n in range(200))
         app.stop()
         assert set(app.states().values()) == {"succeeded"}
-    assert sum(batch["attempts"]["evicted"] for batch in red.batches()) == 4
+    assert len(re.findall(r"Received executor \d+ decommissioned message", red.log())) == 4
 
 
 def test_an_executor_gets_its_gpu_and_settings(site):
@@ -167,7 +172,7 @@ def test_executors_run_in_an_image(site):
     assert app.run("sql") == sum(range(60_000))
     app.stop()
     assert list(app.states().values()) == ["succeeded"] * 2
-    assert len(set(re.findall(r"Finished task .* \(executor (\d+)\)", app.log()))) == 2
+    assert len(working(app)) == 2
 
 
 def test_the_driver_runs_inside_the_cluster(site):
@@ -203,7 +208,7 @@ def test_executors_end_when_their_driver_is_killed(site):
         app = site.application("red", {"spark.executor.instances": 2})
         app.begin("shuffle")
         app.await_executors("map", 1)
-        app.until("the reason for the delay", lambda: re.search(r"Executor \d+ is waiting: .*limit", app.log()))
+        app.until("the reason for the delay", lambda: re.search(r"Executor \d+ is waiting .*limit", app.log()))
         assert sorted(app.states().values()) == ["running", "waiting"]
         app.kill()
         until("the executors end", lambda: not app.batches("active"), PATIENCE, 1)

@@ -21,7 +21,8 @@ public interface Batches {
     SUCCEEDED,
     /** The task itself is at fault. */
     FAILED,
-    /** The task was evicted, canceled or killed, or its machine was lost. */
+    EVICTED,
+    /** The task was canceled or killed, or its machine was lost. */
     INTERRUPTED
   }
 

@@ -17,7 +17,6 @@ import org.slf4j.LoggerFactory;
 public final class HttpBatches implements Batches {
   private static final Logger LOG = LoggerFactory.getLogger(HttpBatches.class);
   private static final int PAGE_SIZE = 1000;
-  private static final Set<String> INTERRUPTIONS = Set.of("PREEMPTED", "LOST", "KILLED", "CANCELLED");
   private static final Set<String> LEVEL_6_KEYS = Set.of("elastic", "identity");
 
   private final ApiClient api;
@@ -99,7 +98,11 @@ public final class HttpBatches implements Batches {
   }
 
   private static End failure(JsonNode task) {
-    Outcome outcome = INTERRUPTIONS.contains(task.path("cause_code").asText()) ? Outcome.INTERRUPTED : Outcome.FAILED;
+    Outcome outcome = switch (task.path("cause_code").asText()) {
+      case "PREEMPTED" -> Outcome.EVICTED;
+      case "LOST", "KILLED", "CANCELLED" -> Outcome.INTERRUPTED;
+      default -> Outcome.FAILED;
+    };
     String cause = task.path("cause").asText() + (task.has("machine") ? " on " + task.get("machine").asText() : "");
     // A task that could not start has no output, but its agent explains the failure.
     String output = task.path("output").asText().strip();

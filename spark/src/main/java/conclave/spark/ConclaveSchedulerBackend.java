@@ -231,7 +231,9 @@ final class ConclaveSchedulerBackend extends CoarseGrainedSchedulerBackend {
       String id = Long.toString(executor);
       String message = "Executor " + id + " has ended: " + end.cause() + ".";
       if (isRegistered(id)) {
-        removeExecutor(id, new ExecutorExited(end.exitStatus(), end.outcome() != Outcome.INTERRUPTED, message));
+        // Status 0 counts too: an executor that the driver has not stopped exits with it after its own errors.
+        boolean causedByApp = end.outcome() == Outcome.FAILED || end.outcome() == Outcome.SUCCEEDED;
+        removeExecutor(id, new ExecutorExited(end.exitStatus(), causedByApp, message));
       }
       if (end.outcome() != Outcome.FAILED) {
         LOG.info(message);

@@ -38,7 +38,7 @@ final class DelayReporter {
       Batches.Delay delay = batches.why(watched.get());
       if (!delay.kind().equals(reportedKind) && !delay.kind().equals("none")) {
         reportedKind = delay.kind();
-        log.accept("Executor %s is waiting: %s. For details, run: conclave batch why %1$s"
+        log.accept("Executor %s is waiting (see conclave batch why %1$s): %s"
             .formatted(watched.get(), delay.reason()));
       }
     }

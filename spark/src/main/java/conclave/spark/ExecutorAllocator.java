@@ -3,6 +3,7 @@ package conclave.spark;
 
 import conclave.client.Batches;
 import conclave.client.Batches.End;
+import conclave.client.Batches.Outcome;
 import conclave.client.Batches.State;
 import conclave.client.RejectedException;
 import java.io.IOException;
@@ -172,10 +173,11 @@ final class ExecutorAllocator {
   }
 
   private void finish(Executor executor, End end) throws IOException {
-    if (executor.phase == Phase.WITHDRAWN) {
-      // Canceled batches are kept until someone removes them, and their number is limited.
+    // The cluster cleans up only successful batches, so routine endings would use up its limit on batches.
+    if (executor.phase == Phase.WITHDRAWN || end.outcome() == Outcome.EVICTED) {
       batches.remove(executor.id);
-    } else {
+    }
+    if (executor.phase != Phase.WITHDRAWN) {
       driver.ended(executor.id, end);
     }
     executors.remove(executor.id);

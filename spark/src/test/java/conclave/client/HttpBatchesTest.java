@@ -82,12 +82,17 @@ class HttpBatchesTest {
 
   @Test
   void blamesAnExecutorOnlyForItsOwnFailure() throws IOException {
-    for (String code : List.of("PREEMPTED", "LOST", "KILLED", "OUT_OF_MEMORY", "EXIT_STATUS", "NOT_STARTED")) {
+    Map<String, Outcome> outcomes = Map.of(
+        "PREEMPTED", Outcome.EVICTED,
+        "LOST", Outcome.INTERRUPTED,
+        "KILLED", Outcome.INTERRUPTED,
+        "OUT_OF_MEMORY", Outcome.FAILED,
+        "NOT_STARTED", Outcome.FAILED);
+    for (String code : outcomes.keySet()) {
       String task = "{'cause_code': '" + code + "', 'cause': 'why', 'machine': 'h1', 'message': 'details'}";
       Batches batches = client(master(
           request -> new Reply(200, request.contains("/tasks/1") ? task : "{'ended': true, 'state': 'failed'}")));
-      Outcome outcome = code.contains("_") ? Outcome.FAILED : Outcome.INTERRUPTED;
-      assertEquals(new End(outcome, -1, "why on h1", "details"), batches.end(1).orElseThrow());
+      assertEquals(new End(outcomes.get(code), -1, "why on h1", "details"), batches.end(1).orElseThrow());
     }
   }
 }

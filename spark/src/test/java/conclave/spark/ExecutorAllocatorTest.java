@@ -80,10 +80,11 @@ class ExecutorAllocatorTest {
   void reportsAndReplacesExecutorsThatEnd() throws IOException {
     reconcile(2);
     cluster.register(1);
-    cluster.finish(1, Outcome.INTERRUPTED);
+    cluster.finish(1, Outcome.EVICTED);
     cluster.finish(2, Outcome.FAILED);
     reconcile(2);
-    assertEquals(List.of("INTERRUPTED 1", "FAILED 2"), cluster.calls);
+    assertEquals(List.of("EVICTED 1", "FAILED 2"), cluster.calls);
+    assertEquals(Set.of(2L), cluster.ends.keySet());
     assertEquals(Set.of(3L, 4L), cluster.states.keySet());
   }
 
