@@ -191,6 +191,7 @@ CONCURRENT = {
         conclave batch show $(<id)
         conclave batch tasks $(<id)
         conclave batch why $(<id)
+        conclave batch update $(<id) --time 1h --max-running 1
         conclave batch hold $(<id)
         conclave batch cancel $(<id)
         conclave batch retry $(<id)

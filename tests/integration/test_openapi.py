@@ -163,6 +163,7 @@ def create_batches(api):
     number = api("createBatch", {"task": {"command": "exit $CONCLAVE_INDEX"}, "lines": 2, "held": True})["number"]
     api("addBatchLines", {"first": 0, "lines": ["a", "b"]}, number=number)
     api("explainBatch", number=number)
+    api("updateBatch", {"time_limit_ms": 600000, "max_running": 1}, number=number)
     api("releaseBatch", number=number)
     assert api.wait("getBatch", lambda batch: batch["ended"], number=number)["failures"]
     api("getBatchTask", number=number, index=api("listBatchTasks", number=number)["tasks"][-1]["index"])

@@ -45,6 +45,7 @@ class IdleTestbed(Testbed):
             "startDrill": {"kind": "leader"},
             "rollBackService": {"version": 1},
             "createBatch": {"task": {"command": "true"}},
+            "updateBatch": {"max_running": 1},
             "killTask": {"framework_id": task["framework"], "task_id": task["id"]},
             "drainAgent": agent,
             "markAgentGone": agent,

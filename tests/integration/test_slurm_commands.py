@@ -49,7 +49,8 @@ def test_sbatch_takes_a_file_its_input_or_a_line(site):
         ("scancel", "No job identification"),
         ("scancel -s USR1 1", "USR1"),
         ("scancel 1x", "1x"),
-        ("scontrol update JobId=1", "only show job"),
+        ("scontrol update JobId=1 Partition=other", "Partition"),
+        ("scontrol suspend 1", "only show job"),
     ],
 )
 def test_what_cannot_be_honoured_is_refused_by_name(site, line, named):

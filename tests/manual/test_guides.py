@@ -392,6 +392,8 @@ def roles(user: User) -> None:
     user.until("conclave batch show 1", "(?s)48 running.*48 started")
     user.run("conclave run --name web --cpus 4 --wait 1m 'sleep 600'")
     user.until("conclave batch show 1", "(?s)44 running.* 0 failed, 4 evicted")
+    user.type("--role lab")
+    user.run("conclave batch show 2", "^elastic ")
 
 
 @guide("RESERVATIONS.md")

@@ -168,9 +168,12 @@ static void siblings_share_the_limit_of_their_parent(void **unused) {
     (void)unused;
     batch_rig_open(&b, 4, 4);
     batch_rig_quota(&b, "lab", NULL, "cpus:8");
-    const struct batch *first = start("lab/a", RUNS(ever, 1) MANY ELASTIC);
-    const struct batch *second = start("lab/b", RUNS(ever, 1) MANY ELASTIC);
-    batch_rig_run(&b, SETTLE_MS);
+    const struct batch *first =
+        start("lab/a", "'spec':{'command':'ever','resources':'cpus:1;mem:128','max_per_machine':2}" MANY ELASTIC);
+    const struct batch *second = batch_rig_put(&b, "lab/b", RUNS(ever, 1) MANY ELASTIC);
+    batch_rig_run(&b, ELASTIC_WAIT_MS + BATCH_RIG_GRACE_MS * 3 / 4);
+    assert_int_equal(pool_figures(b.rig.pool).nominations, 4);
+    batch_rig_run(&b, BATCH_RIG_GRACE_MS);
     assert_int_equal(second->running, 4);
     batch_rig_run(&b, CALM_MS);
     assert_int_equal(first->evictions + second->evictions, 4);

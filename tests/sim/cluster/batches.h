@@ -33,6 +33,11 @@ struct attempts {
     unsigned count;
 };
 
+/* Every other block of sixteen seeds has elastic batches, and attempts that run for long enough to be evicted. */
+static inline bool has_elastic_batches(const struct cluster *c) {
+    return c->cfg.seed / 16 % 2 == 1;
+}
+
 struct attempt *attempt_find(struct world *w, const char *task_id); /* NULL: it is another task */
 /* Its command runs now. Returns after how many milliseconds it exits by itself. */
 uint64_t attempt_start(struct machine *m, struct attempt *attempt);

@@ -15,6 +15,8 @@
 #include "base/check.h"
 #include "batches.h"
 
+#define LONG_RUN_MS 15000
+
 #define EACH_OF(name, c, number)                                                                                       \
     for (struct attempt *name = (c)->world->attempts->items;                                                           \
          name < (c)->world->attempts->items + (c)->world->attempts->count; name++)                                     \
@@ -40,6 +42,7 @@ uint64_t attempt_start(struct machine *m, struct attempt *attempt) {
     }
     attempt->started = attempt->runs = true;
     world_step(c, STEP_LAUNCH, m->h);
+    if (has_elastic_batches(c) && attempt->nth == 1 && attempt->place % 2 == 0) return LONG_RUN_MS;
     return rng_between(&c->rng, 1, rng_below(&c->rng, 3) == 0 ? 4000 : 200);
 }
 

@@ -58,8 +58,7 @@ static void submit(struct cluster *c, uint64_t earlier, bool has_room) {
     const bool shared = c->cfg.seed / 8 % 2 == 1;
     char *owner = shared ? (char *)owners[nemesis_pick(c, 0, 2)] : NULL;
     terms.has_no_requeue = terms.no_requeue = shared && terms.retries == 0;
-    /* Every other block of sixteen seeds has elastic batches. */
-    terms.has_elastic = terms.elastic = c->cfg.seed / 16 % 2 == 1 && terms.retries < 2;
+    terms.has_elastic = terms.elastic = has_elastic_batches(c) && terms.retries < 2;
     if (nemesis_may(c, "the owner submits %s of %s with priority %d", kinds[kind], spec.resources, terms.priority) &&
         has_room)
         REQUEST(c, batch_put, .terms = &terms, .role = role, .owner = owner);
