@@ -35,7 +35,7 @@ JOBS = ("job", "submitting job", "other role's job")
 JOB_RULES = r"""
 #      target                     job  submitting  other role
 GET    (whoami|status|agents)$    ok   ok          ok
-GET    agents/fit                 403  ok          403
+GET    agents/fit                 403  ok          ok
 GET    batches/1(/why)?$          404  sees        404
 GET    batches/1/                 404  ok          404
 GET    batches($|\?)              ok   sees        ok

@@ -14,6 +14,7 @@ pytestmark = needs_root
 PATIENCE = 60
 CHANGES = [entry for entry in OPERATIONS if entry[0] != "GET"]
 METHODS = {"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE"}
+STARTS_OPERATION = {"startRoll", "startUpgrade", "rotateKeys", "rotateCa", "removeHost"}  # This cluster has no users.
 DEFINITION = {"command": "sleep 602", "x-stack": "shop", "x-stack-service": "web"}
 
 
@@ -101,7 +102,9 @@ def test_dry_runs_change_nothing(site):
         extra = {"killReplacedCopies": "&grace_ms=0", "streamEvents": "&follow=0"}.get(operation["operationId"], "")
         for host in (site.host, site.follower):
             status, _, text = site.send(host, method, path, operation, f"dry_run=1{extra}")
-            if honors_dry_run(operation):
+            if operation["operationId"] in STARTS_OPERATION:
+                assert status == 403 and b"only the admin socket" in text, (method, path, text)
+            elif honors_dry_run(operation):
                 assert status == 200, (method, path, text)
             else:
                 assert (status == 400 and b"dry_run" in text) == (method != "GET"), (method, path, text)
