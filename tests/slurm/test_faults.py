@@ -98,9 +98,10 @@ def test_the_time_limit_and_its_warning_reach_all_machines(site):
 def test_steps_run_in_the_container_of_their_member(bed, site):
     """The BusyBox image gets the program and its libraries from the host."""
     shutil.copy(bed.program, site.home / "conclave")
-    mounts = [f"{site.home}:/work", f"{site.home}/conclave:/usr/local/bin/conclave:ro"]
-    mounts += [f"{os.path.realpath(path)}:{path}:ro" for path in ("/lib/x86_64-linux-gnu", "/lib64/ld-linux-x86-64.so.2")]
+    mounts = [f"{site.home}:/data", f"{site.home}/conclave:/usr/local/bin/conclave:ro"]
+    libraries = "/lib/x86_64-linux-gnu", "/lib64/ld-linux-x86-64.so.2"
+    mounts += [f"{os.path.realpath(path)}:{path}:ro" for path in libraries]
     body = "srun sh -c '[ ! -e /etc/debian_version ] && echo $CONCLAVE_RANK'"
-    site.write("job.sh", f"#!/bin/sh\n#SBATCH --nodes=2 --cpus-per-task=3 --mem=200M -o /work/out\n{body}\n")
+    site.write("job.sh", f"#!/bin/sh\n#SBATCH --nodes=2 --cpus-per-task=3 --mem=200M -o /data/out\n{body}\n")
     site.run(f"conclave batch run --image {bed.image} --user root -v {' -v '.join(mounts)} job.sh")
     assert sorted(site.lines("out")) == ["0", "1"]
