@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -18,8 +19,8 @@
 
 #define PREPARE_MIN_MS 1000 /* so that every master is observing before the fault is scheduled */
 #define PREPARE_MAX_MS 15000
-#define CLOCK_ERROR_MS 200 /* between the masters' measurements of the elapsed time */
-#define CHECKPOINT_MS  2000
+#define CLOCK_ERROR_MS 200  /* between the masters' measurements of the elapsed time */
+#define CHECKPOINT_MS  2000 /* the shortest time between two checkpoints */
 #define SURVEY_MS      500
 #define STEADY_MS      3000  /* for which the cluster must stay healthy */
 #define PROTECTION_MS  15000 /* the same while x-failover is not ready again, which it may never be */
@@ -80,6 +81,35 @@ static void step_propose(struct drills *d, const struct drill *drill, enum drill
     d->proposing = leader_propose(d->lead, NULL, COMMAND_OF(drill_step, &step), on_step_applied, d) == 0;
     d->run.checkpoint_ms = clock_mono_ms() + CHECKPOINT_MS;
     arena_done(&arena);
+}
+
+/* Packs the progress without the measurements that advance by themselves. Of each check, it keeps only whether it is
+ * down and how long its ended outages were. */
+static ProtobufCBinaryData milestones_pack(const DrillProgress *progress, struct arena *arena) {
+    const Observation *seen = progress->observation;
+    Observation outages = CONCLAVE__DRILL__OBSERVATION__INIT;
+    DrillProgress milestones = *progress;
+    milestones.observation = &outages;
+    for (size_t i = 0; seen && i < seen->n_checks; i++) {
+        Availability *a = builder_message(arena, &conclave__drill__availability__descriptor);
+        a->total_ms = seen->checks[i]->total_ms;
+        if (availability_is_down(seen->checks[i], seen->elapsed_ms)) a->from_ms = 1;
+        FIELD_APPEND(arena, &outages, checks, a);
+    }
+    return builder_pack(arena, &milestones.base);
+}
+
+/* The masters send each other their observations, so the log needs only what a new leader could not find out again. */
+static bool checkpoint_is_due(struct drill_run *run, const struct drill *drill) {
+    struct arena arena;
+    if (clock_mono_ms() < run->checkpoint_ms) return false;
+    run->checkpoint_ms = clock_mono_ms() + CHECKPOINT_MS;
+    arena_init(&arena, DRILL_ARENA_BYTES);
+    const ProtobufCBinaryData logged = milestones_pack(drill_progress_load(drill, &arena), &arena);
+    const ProtobufCBinaryData now = milestones_pack(run->progress, &arena);
+    const bool differs = logged.len != now.len || memcmp(logged.data, now.data, now.len) != 0;
+    arena_done(&arena);
+    return differs;
 }
 
 /* ---- before the fault ---- */
@@ -279,7 +309,7 @@ void drills_tick(struct drills *d) {
     election_follow(d, drill);
     if (d->proposing) return;
     enum drill_phase next = phase_next(d, drill);
-    if (next != drill->phase || (next != DRILL_PREPARING && clock_mono_ms() >= d->run.checkpoint_ms))
+    if (next != drill->phase || (next != DRILL_PREPARING && checkpoint_is_due(&d->run, drill)))
         step_propose(d, drill, next);
 }
 
