@@ -20,6 +20,7 @@ set_tests_properties(log_tail PROPERTIES LABELS integration TIMEOUT 120 ENVIRONM
 # What cmake --install leaves: completion in bash and zsh, and man pages.
 add_test(NAME installed COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/installed.py" "${PROJECT_BINARY_DIR}")
 set_tests_properties(installed PROPERTIES LABELS integration TIMEOUT 600 ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
+conclave_pytest(test_log_sentences test_log_sentences.py 600)
 conclave_pytest(test_who_changed test_who_changed.py 300)
 conclave_pytest(test_slow_failover_note test_slow_failover_note.py 300)
 conclave_pytest(test_replicated_commands test_replicated_commands.py 300)

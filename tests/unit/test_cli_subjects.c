@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
- * What the log tells people: the subject of each kind of command, and no credential. */
+ * What the log tells people: the subject and sentence of each kind of command, and no credential. */
 #include "../lib/cmocka_all.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/log/parts.h"
+#include "cli/log/sentence.h"
+#include "scheduler/state/command.h"
+#include "scheduler/state/drills.h"
 #include "services/body/conceal.h"
 #include "services/spec/service_history.h"
 #include "wire/arena.h"
@@ -62,9 +65,65 @@ static void every_kind_of_command_has_a_subject(void **state) {
         if (f->type != PROTOBUF_C_TYPE_MESSAGE || is_envelope) continue;
         kinds++;
         if (!*subject_of(f, false) || !*subject_of(f, true))
-            fail_msg("%s has no subject: give it a row in src/cli/log/parts.c", f->name);
+            fail_msg("%s has no subject: give it one in src/cli/log/descriptions.c", f->name);
     }
     assert_true(kinds >= 70);
+}
+
+/* Returns the sentences with a space after each, or NULL if the description is missing or invalid. */
+static const char *sentences_of(const Conclave__Log__Command *command, const struct log_effects *effects) {
+    static char text[4096];
+    struct buf out;
+    buf_init(&out, sizeof text - 1);
+    bool valid = log_sentences(&(struct log_item){.command = command}, effects, &out);
+    for (size_t i = 0; i < out.len; i++)
+        text[i] = out.data[i] ? (char)out.data[i] : ' ';
+    text[out.len] = '\0';
+    buf_done(&out);
+    return valid ? text : NULL;
+}
+
+static void every_kind_of_command_has_a_sentence(void **state) {
+    (void)state;
+    const ProtobufCMessageDescriptor *schema = &conclave__log__command__descriptor;
+    for (const ProtobufCFieldDescriptor *f = schema->fields; f < schema->fields + schema->n_fields; f++) {
+        if (f->type != PROTOBUF_C_TYPE_MESSAGE || !strcmp(f->name, "idempotency") || !strcmp(f->name, "step")) continue;
+        for (int all = 0; all < 2; all++) {
+            Conclave__Log__Command command = CONCLAVE__LOG__COMMAND__INIT;
+            struct arena arena;
+            arena_init(&arena, 1u << 20);
+            *(void **)((char *)&command + f->offset) = message_make(f->descriptor, all, &arena);
+            const char *text = sentences_of(&command, NULL);
+            arena_done(&arena);
+            if (!text || !strchr(text, '.') || strpbrk(text, "{}[]"))
+                fail_msg("%s has no valid sentence: give it a row in src/cli/log/descriptions.c", f->name);
+        }
+    }
+}
+
+static void a_sentence_says_what_became_of_the_command(void **state) {
+    (void)state;
+    static struct outcome outcome = {.code = OUTCOME_REFUSED, .reason = "It is a job"};
+    struct buf events;
+    buf_init(&events, 100);
+    const struct log_effects effects = {.outcome = &outcome, .events = &events};
+    const struct command *scale = COMMAND(service_scale, .name = "web", .count = 3);
+    assert_string_equal(sentences_of(scale->message, &effects),
+                        "Scale service web to a copy count of 3. Rejected: It is a job. ");
+    outcome.code = OUTCOME_OK;
+    assert_int_equal(buf_append(&events, "It was scaled.", sizeof "It was scaled."), 0);
+    assert_string_equal(sentences_of(scale->message, &effects), "It was scaled. ");
+    buf_done(&events);
+}
+
+static void a_sentence_has_names_and_durations_and_no_credential(void **state) {
+    (void)state;
+    const struct command *drill =
+        COMMAND(drill_begin, .kind = DRILL_ZONE, .target = "b", .duration_ms = 90000, .user = "");
+    assert_string_equal(sentences_of(drill->message, NULL),
+                        "Begin a failure drill, which deliberately cuts off zone b for 1m30s. ");
+    const struct command *target = COMMAND(backup_target_set, .url = "https://ada:s3@example.org/b");
+    assert_string_equal(sentences_of(target->message, NULL), "Store backups at https://ada:(hidden)@example.org/b. ");
 }
 
 static void subjects_name_what_lies_deep_in_a_command(void **state) {
@@ -136,6 +195,9 @@ static void a_service_keeps_its_newest_changes_at_their_longest(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_kind_of_command_has_a_subject),
+        cmocka_unit_test(every_kind_of_command_has_a_sentence),
+        cmocka_unit_test(a_sentence_says_what_became_of_the_command),
+        cmocka_unit_test(a_sentence_has_names_and_durations_and_no_credential),
         cmocka_unit_test(subjects_name_what_lies_deep_in_a_command),
         cmocka_unit_test(credentials_are_hidden_and_the_rest_is_not),
         cmocka_unit_test(a_service_keeps_its_newest_changes_at_their_longest),

@@ -9,6 +9,7 @@
 #include "base/number.h"
 #include "base/slab.h"
 #include "cli/log/replay.h"
+#include "cli/log/sentence.h"
 #include "cli/log/topic.h"
 #include "cli/term/interrupt.h"
 #include "scheduler/state/volumes/volumes.h"
@@ -17,14 +18,15 @@
 #define FAR_ENTRIES   100000 /* from here on, a later snapshot is likely to be the shorter way */
 #define FACTS_BYTES   (1u << 30)
 #define NAME_BYTES    256
+#define EVENTS_SHOWN  12 /* of one command */
 
-/* What the replay has found of one command. Its parts follow, as keys and values with terminators. A command that
- * concerns no topic and needs no names has none. */
+/* What the replay has found of one command. Its parts follow, as keys and values with terminators, and then its
+ * sentences. A command that concerns no topic, and needs neither names nor sentences, has no fact. */
 struct fact {
     uint64_t index;
     uint32_t n;
     bool concerns;
-    size_t parts_len;
+    size_t parts_len, sentences_len;
 };
 
 struct log_context {
@@ -39,6 +41,10 @@ struct log_context {
     struct buf facts;          /* in the order of the log */
     size_t at;                 /* of the fact that was looked at last */
     struct slab_table volumes; /* their names, which outlive their records */
+    bool describes;
+    struct event_watch watch;
+    struct buf events; /* the sentences of the command that is being applied */
+    size_t event_count;
 };
 
 struct log_context *log_context_new(const struct options *o, const struct log_filter *filter) {
@@ -51,6 +57,7 @@ struct log_context *log_context_new(const struct options *o, const struct log_fi
     for (size_t i = 0; filter->role && i < c->topic_count; i++)
         topic_restrict(&c->topics[i], filter->role);
     buf_init(&c->facts, FACTS_BYTES);
+    buf_init(&c->events, FACTS_BYTES);
     slab_init(&c->volumes, NAME_BYTES);
     return c;
 }
@@ -62,6 +69,7 @@ void log_context_free(struct log_context *c) {
     replay_done(&c->replay);
     log_source_close(c->source);
     buf_done(&c->facts);
+    buf_done(&c->events);
     slab_done(&c->volumes);
     free(c);
 }
@@ -111,19 +119,51 @@ static bool topics_concerned(struct log_context *c, const struct log_item *item,
     return all;
 }
 
+static void on_event(void *ctx, const struct cluster_event *event) {
+    struct log_context *c = ctx;
+    char sentence[EVENT_SENTENCE_BYTES];
+    if (event->id.index >= c->first && c->event_count++ < EVENTS_SHOWN)
+        (void)buf_printf(&c->events, "%s%c", event_sentence(event, sentence), 0);
+}
+
+static void sentences_note(struct log_context *c, const struct log_item *item, const struct outcome *outcome) {
+    if (c->event_count > EVENTS_SHOWN)
+        (void)buf_printf(&c->events, "For %zu more effects, see conclave events.%c", c->event_count - EVENTS_SHOWN, 0);
+    (void)log_sentences(item, &(struct log_effects){c->replay.state, outcome, &c->events}, &c->facts);
+    buf_clear(&c->events);
+    c->event_count = 0;
+}
+
+/* Completes the fact at `begin`, whose sentences end the buffer. */
+static void fact_end(struct log_context *c, struct fact *fact, size_t begin) {
+    fact->sentences_len = c->facts.len - begin - sizeof *fact - fact->parts_len;
+    if (!c->facts.failed) memcpy(c->facts.data + begin, fact, sizeof *fact);
+}
+
+static void on_members(void *ctx, const struct replay *r, const struct archive *previous) {
+    struct log_context *c = ctx;
+    struct fact fact = {.index = r->before.conf_index};
+    const size_t begin = c->facts.len;
+    if (fact.index < c->first) return;
+    (void)buf_append(&c->facts, &fact, sizeof fact);
+    log_members_sentences(previous, &r->before, r->last_wall_ms, &c->facts);
+    fact_end(c, &fact, begin);
+}
+
 static void on_applied(void *ctx, const struct replay *r, const struct log_item *item, const struct outcome *outcome) {
     struct log_context *c = ctx;
-    struct fact fact = {item->index, item->n, topics_concerned(c, item, r->state), 0};
+    struct fact fact = {item->index, item->n, topics_concerned(c, item, r->state), 0, 0};
     size_t count, begin = c->facts.len;
     const struct touched_record *changed = state_changed(r->state, &count);
     for (size_t i = 0; i < count; i++)
         if (changed[i].kind == RECORD_VOLUME) volume_note(c, changed[i].record);
     bool named = needs_names(item->command);
-    if (item->index < c->first || (!fact.concerns && !named)) return;
+    if (item->index < c->first || (!fact.concerns && !named && !c->describes)) return;
     (void)buf_append(&c->facts, &fact, sizeof fact);
     if (named) parts_note(c, item, outcome);
     fact.parts_len = c->facts.len - begin - sizeof fact;
-    if (!c->facts.failed) memcpy(c->facts.data + begin, &fact, sizeof fact);
+    if (c->describes) sentences_note(c, item, outcome);
+    fact_end(c, &fact, begin);
 }
 
 /* Returns where the command's parts lie, or NULL if it has no fact. Readers mostly ask in the order of the log. */
@@ -131,7 +171,7 @@ static const char *fact_find(struct log_context *c, const struct log_item *item,
     const struct log_position wanted = {item->index, item->n, false};
     if (c->at < c->facts.len) memcpy(ret, c->facts.data + c->at, sizeof *ret);
     if (c->at >= c->facts.len || log_position_after(ret->index, ret->n, &wanted)) c->at = 0;
-    for (size_t at = c->at; at < c->facts.len; at += sizeof *ret + ret->parts_len) {
+    for (size_t at = c->at; at < c->facts.len; at += sizeof *ret + ret->parts_len + ret->sentences_len) {
         memcpy(ret, c->facts.data + at, sizeof *ret);
         if (log_position_after(ret->index, ret->n, &wanted)) break;
         c->at = at;
@@ -148,6 +188,11 @@ static int replay_begin(struct log_context *c, uint64_t index, struct err *err) 
     int rc = replay_open(c->source, index - 1, false, &c->replay, err);
     if (rc == ERR_NOT_FOUND) rc = replay_open(c->source, log_source_range(c->source)->last, true, &c->replay, err);
     if (rc) return rc;
+    if (c->describes) {
+        c->watch = (struct event_watch){.on_event = on_event, .ctx = c};
+        c->replay.watch = &c->watch;
+        c->replay.on_members = on_members;
+    }
     const struct state *state = c->replay.state;
     for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));)
         volume_note(c, v);
@@ -221,4 +266,17 @@ void log_context_parts(struct log_context *c, const struct log_item *item, log_p
         cb(ctx, key, value);
         key = value + strlen(value) + 1;
     }
+}
+
+void log_context_describe(struct log_context *c) {
+    c->describes = true;
+}
+
+void log_context_sentences(struct log_context *c, const struct log_item *item, struct buf *ret) {
+    struct fact fact = {0};
+    const char *parts = facts_reach(c, item->index) ? fact_find(c, item, &fact) : NULL;
+    if (parts)
+        (void)buf_append(ret, parts + fact.parts_len, fact.sentences_len);
+    else
+        (void)log_sentences(item, NULL, ret);
 }

@@ -20,4 +20,9 @@ bool log_context_concerns(struct log_context *c, const struct log_item *item);
 /* As log_parts, but with names in place of numbers where they are known. */
 void log_context_parts(struct log_context *c, const struct log_item *item, log_part_cb cb, void *ctx);
 
+/* Makes the replay collect the effects of all commands. Call it before the first use of the context. */
+void log_context_describe(struct log_context *c);
+/* As log_sentences (sentence.h), with the effects where they are known. */
+void log_context_sentences(struct log_context *c, const struct log_item *item, struct buf *ret);
+
 #endif

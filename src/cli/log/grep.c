@@ -52,10 +52,12 @@ int log_grep_main(int argc, char **argv) {
     struct options o = {0};
     struct log_filter filter = {0};
     struct grep g = {.left = UINT64_MAX};
+    bool describe = false;
     const struct flag table[] = {
         OPTION_FLAGS(o),
         LOG_SOURCE_FLAGS(o),
         LOG_FILTER_FLAGS(filter),
+        LOG_DESCRIBE_FLAG(describe),
         {"regex", FLAG_BOOL, &g.is_regex, 0, 0, false, NULL, "interpret PATTERN as an extended regular expression"},
         {"ignore-case", FLAG_BOOL, &g.ignore_case, 0, 0, false, NULL, "ignore case when matching"},
         {"limit", FLAG_U64, &g.left, 1, UINT64_MAX, false, "N", "show at most N rows"},
@@ -74,7 +76,7 @@ int log_grep_main(int argc, char **argv) {
     int rc = log_open(&o, &filter, &source, &err);
     if (rc == 0) {
         buf_init(&g.line, LINE_MAX_BYTES);
-        log_rows_begin(&g.rows, o.output, true, filter.context);
+        log_rows_begin(&g.rows, o.output, true, describe, filter.context);
         rc = log_source_walk(source, &filter, on_item, &g, &err);
         log_rows_end(&g.rows);
         buf_done(&g.line);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "cli/term/interrupt.h"
+#include "cli/log/context.h"
 #include "cli/log/lookup.h"
 #include "cli/log/rows.h"
 #include "cli/log/source.h"
@@ -32,10 +33,12 @@ int log_ls_main(int argc, char **argv) {
     struct options o = {0};
     struct log_filter filter = {0};
     uint64_t limit = LOG_LS_DEFAULT;
+    bool describe = false;
     const struct flag table[] = {
         OPTION_FLAGS(o),
         LOG_SOURCE_FLAGS(o),
         LOG_FILTER_FLAGS(filter),
+        LOG_DESCRIBE_FLAG(describe),
         {"limit", FLAG_U64, &limit, 1, UINT64_MAX, false, "N", "show at most N rows (default: 1000)"},
         {0}};
     struct err err = {0};
@@ -46,7 +49,7 @@ int log_ls_main(int argc, char **argv) {
     interrupt_catch();
     int rc = log_open(&o, &filter, &source, &err);
     if (rc) return fail(&err);
-    log_rows_begin(&ls.rows, o.output, false, filter.context);
+    log_rows_begin(&ls.rows, o.output, false, describe, filter.context);
     rc = log_source_walk(source, &filter, on_ls_item, &ls, &err);
     log_rows_end(&ls.rows);
     log_close(source, &filter);
@@ -57,14 +60,20 @@ int log_ls_main(int argc, char **argv) {
     return interrupted() ? EXIT_INTERRUPTED : 0;
 }
 
+struct show {
+    struct log_context *context; /* NULL: only JSON is shown */
+    size_t shown;
+};
+
 static bool on_show_item(void *ctx, const struct log_item *item) {
-    size_t *shown = ctx;
+    struct show *show = ctx;
     struct buf line;
     buf_init(&line, 64u << 20);
     if (log_item_json(item, &line) == 0) {
         (void)fwrite(line.data, 1, line.len, stdout);
         (void)putchar('\n');
-        (*shown)++;
+        if (show->context) log_sentences_print(show->context, item);
+        show->shown++;
     }
     buf_done(&line);
     return true;
@@ -74,10 +83,10 @@ CLI_COMMAND("log", "show", log_show_main, "INDEX[.N]", .help = "show details of 
 int log_show_main(int argc, char **argv) {
     struct options o = {0};
     struct log_filter filter = {0};
-    const struct flag table[] = {OPTION_FLAGS(o), LOG_SOURCE_FLAGS(o), {0}};
+    bool describe = false;
+    const struct flag table[] = {OPTION_FLAGS(o), LOG_SOURCE_FLAGS(o), LOG_DESCRIBE_FLAG(describe), {0}};
     struct err err = {0};
     struct log_source *source = NULL;
-    size_t shown = 0;
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     filter.from_text = filter.to_text = argv[rest];
@@ -86,11 +95,13 @@ int log_show_main(int argc, char **argv) {
     if (rc == 0) rc = log_open(&o, &filter, &source, &err);
     if (rc) return fail(&err);
     struct log_range range = *log_source_range(source);
-    rc = log_source_walk(source, &filter, on_show_item, &shown, &err);
-    if (rc == 0 && shown == 0 && position.index > range.last) rc = log_source_damage(source, &err);
+    struct show show = {.context = log_describes(o.output, describe) ? filter.context : NULL};
+    if (show.context) log_context_describe(show.context);
+    rc = log_source_walk(source, &filter, on_show_item, &show, &err);
+    if (rc == 0 && show.shown == 0 && position.index > range.last) rc = log_source_damage(source, &err);
     log_close(source, &filter);
     if (rc) return fail(&err);
-    if (shown) return 0;
+    if (show.shown) return 0;
     if (range.first > range.last)
         fprintf(stderr, "conclave: position %.40s not found: this log has no entries\n", argv[rest]);
     else

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The subject of a command, as parts such as service=web and count=3. A command that names a task, a framework or an
- * agent has these from log_subject (item.h). Every other one needs a row in parts.c. Pure. */
+ * agent has these from log_subject (item.h). Every other one has them in descriptions.c. Pure. */
 #ifndef CONCLAVE_CLI_LOG_PARTS_H
 #define CONCLAVE_CLI_LOG_PARTS_H
 

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "services/body/diff.h"
 #include "services/spec/service_history.h"
 #include "wire/json.h"
@@ -16,16 +15,6 @@ struct known_version {
     struct record record;
     bool wanted; /* at the end, so its service shows its keys */
 };
-
-static struct record_value field_of(const struct record *record, const char *name) {
-    const struct record_field *f = record_fields(record->kind);
-    struct record_value value = {0};
-    while (f->number && strcmp(f->name, name) != 0)
-        f++;
-    CHECK(f->number);
-    (void)record_value(record->data, record->len, f->number, &value);
-    return value;
-}
 
 void definitions_init(struct definitions *d) {
     slab_init(&d->versions, sizeof(struct known_version));
@@ -41,7 +30,7 @@ void definitions_add(struct definitions *d, const struct record *record) {
 }
 
 void definitions_want(struct definitions *d, const struct record *service) {
-    struct known_version *version = slab_get(&d->versions, field_of(service, "version").number);
+    struct known_version *version = slab_get(&d->versions, record_field_value(service, "version").number);
     if (version) version->wanted = true;
 }
 
@@ -82,7 +71,7 @@ static void *message_of(const struct keys *k, const struct record *record, const
                         const ProtobufCMessageDescriptor *type) {
     ProtobufCMessage *message = NULL;
     if (!record || !record->data) return NULL;
-    const struct record_value value = field_of(record, field);
+    const struct record_value value = record_field_value(record, field);
     const uint8_t *data = value.data ? value.data : (const uint8_t *)"";
     return protobuf_parse(type, data, value.len, 0, k->arena, &message, NULL) == 0 ? message : NULL;
 }
@@ -95,9 +84,9 @@ static struct compose_service version_service(const struct keys *k, uint64_t num
 
 static struct compose_service wanted_service(const struct keys *k, const struct record *record) {
     if (!record->data) return (struct compose_service){0};
-    struct compose_service service = version_service(k, field_of(record, "version").number);
+    struct compose_service service = version_service(k, record_field_value(record, "version").number);
     service.has_count = service.spec && !service.spec->schedule && !service.spec->global;
-    service.count = (uint32_t)field_of(record, "count").number;
+    service.count = (uint32_t)record_field_value(record, "count").number;
     return service;
 }
 
@@ -109,7 +98,8 @@ static void services_compare(struct keys *k, struct compose_service before, stru
 static void version_compare(struct keys *k, const struct record *added) {
     const struct known_version *version = slab_get(&k->definitions->versions, added->number);
     if (version && !version->wanted)
-        services_compare(k, version_service(k, field_of(added, "from").number), version_service(k, added->number));
+        services_compare(k, version_service(k, record_field_value(added, "from").number),
+                         version_service(k, added->number));
 }
 
 /* Its terms never change, so only a batch that comes or goes has keys. */
@@ -141,7 +131,7 @@ static void messages_compare(struct keys *k, const struct record *const records[
 /* ---- who ---- */
 
 static const char *changes_text(struct arena *arena, const struct record *service) {
-    const struct record_value value = service->data ? field_of(service, "changes") : (struct record_value){0};
+    const struct record_value value = service->data ? record_field_value(service, "changes") : (struct record_value){0};
     const char *text = value.len ? arena_strndup(arena, (const char *)value.data, value.len) : NULL;
     return text ? text : "";
 }

@@ -7,6 +7,7 @@
 
 #include "base/crc32c.h"
 #include "cli/log/old_json.h"
+#include "cli/log/readable.h"
 #include "services/body/conceal.h"
 #include "mesos/v1/scheduler.pb-c.h"
 #include "wire/arena.h"
@@ -36,6 +37,23 @@ static struct record_value value_of(const struct record *record, const struct re
     struct record_value value = {0};
     (void)record_value(record->data, record->len, field->number, &value);
     return value;
+}
+
+struct record_value record_field_value(const struct record *record, const char *name) {
+    for (const struct record_field *f = record_fields(record->kind); f->number; f++)
+        if (!strcmp(f->name, name)) return value_of(record, f);
+    return (struct record_value){0};
+}
+
+bool record_is_called(const struct record *record, const char *text) {
+    static const char *const fields[] = {"name", "hostname"};
+    char number[24];
+    (void)snprintf(number, sizeof number, "%" PRIu64, record->number);
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        const struct record_value value = record_field_value(record, fields[i]);
+        if (value.len && value.len == strlen(text) && !memcmp(value.data, text, value.len)) return true;
+    }
+    return !strcmp(text + (*text == '#'), number);
 }
 
 /* Tells whether the record has the field. Most fields always count as set, because 0, false and "" are not stored. */
@@ -270,17 +288,22 @@ static bool is_idle_mark(const struct record *record, const struct record_field 
 }
 
 /* A hash helps to guess the secret that it was made of. `text` lies in `room`. */
-static const char *shown_text(const struct record *record, const struct record_field *field, const char *text,
-                              bool checksums, struct buf *room) {
+static const char *shown_text(const struct record *record, const struct record_field *field, const char *text, bool raw,
+                              struct buf *room) {
     if (!text || !*text) return text;
     const struct record_value value = value_of(record, field);
     bool hash =
         strstr(field->name, "secret_hash") || (record->kind == RECORD_JOIN_TOKEN && field->kind == FIELD_BYTES16);
     if (hash || field->kind == FIELD_SEALED) return CONCEALED;
-    if (checksums || (!record_message_type(field->kind) && field->kind != FIELD_BLOB)) return text;
+    if (raw) return text;
     buf_clear(room);
     if (field->kind == FIELD_TASK_STATUS) message_text(&value, room);
-    (void)buf_printf(room, "%zu bytes", value.len);
+    if (!readable_field(record, field, room)) {
+        if (record_message_type(field->kind) || field->kind == FIELD_BLOB)
+            (void)buf_printf(room, "%zu bytes", value.len);
+        else
+            value_text(field, &value, room);
+    }
     return buf_append_byte(room, '\0') || room->failed ? "(too long)" : (const char *)room->data;
 }
 
@@ -294,8 +317,8 @@ void record_diff(const struct record *before, const struct record *after, struct
         if (x == y || (x && y && strcmp(x, y) == 0)) continue;
         if (!both && !*(x ? x : y)) continue; /* an empty field of a record that comes or goes is not worth a line */
         if (!both && is_idle_mark(after->data ? after : before, f)) continue;
-        listener.on_change(listener.ctx, f->name, shown_text(before, f, x, listener.checksums, &a),
-                           shown_text(after, f, y, listener.checksums, &b));
+        listener.on_change(listener.ctx, f->name, shown_text(before, f, x, listener.raw, &a),
+                           shown_text(after, f, y, listener.raw, &b));
     }
     buf_done(&a);
     buf_done(&b);
@@ -312,7 +335,7 @@ int record_summary(const struct record *record, struct buf *ret) {
         (void)snprintf(wanted, sizeof wanted, " %s ", f->name);
         if (!strstr(shown[record->kind], wanted)) continue;
         (void)buf_printf(ret, "%s%s=", separator, f->name);
-        value_text(f, &value, ret);
+        if (!readable_field(record, f, ret)) value_text(f, &value, ret);
         separator = " ";
     }
     return ret->failed ? ERR_LIMIT : 0;

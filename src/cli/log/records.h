@@ -21,6 +21,11 @@ struct record {
 /* Reads "task" or "tasks". ERR_NOT_FOUND: no kind has that name. */
 int record_kind_parse(const char *text, enum record_kind *ret);
 
+/* Returns the value of the field with this name. It is empty if the record or its kind has none. */
+struct record_value record_field_value(const struct record *record, const char *name);
+/* Returns whether the text is the record's number, with or without "#", or its name or host name. */
+bool record_is_called(const struct record *record, const char *text);
+
 /* Returns the type of the message that such a field holds as bytes, or NULL. */
 const ProtobufCMessageDescriptor *record_message_type(enum field_kind kind);
 
@@ -31,12 +36,12 @@ int record_json(const struct state *state, const struct record *record, struct b
 /* Appends the most important fields in one line, for a table. */
 int record_summary(const struct record *record, struct buf *ret);
 
-/* Hashes of secrets and sealed values are always hidden. Messages and other bytes appear as their length, and with
- * `checksums` also as the checksum that programs rely on. */
+/* Hashes of secrets and sealed values are always hidden. With `raw`, values have the form that programs rely on:
+ * numbers, and the length and checksum of bytes. Otherwise they appear as readable.h writes them. */
 struct record_listener {
     void (*on_change)(void *ctx, const char *field, const char *before, const char *after);
     void *ctx;
-    bool checksums;
+    bool raw;
 };
 /* Tells each field that differs. One of the records may be missing. `before` or `after` is NULL where the record or an
  * optional field is missing. Texts are borrowed. */

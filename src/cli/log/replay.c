@@ -195,17 +195,26 @@ static bool on_command(void *ctx, const struct log_item *item) {
     return true;
 }
 
+static int members_take(struct progress *p, uint64_t index, const uint8_t *data, size_t len) {
+    struct replay *r = p->r;
+    const struct archive previous = r->before;
+    int rc = archive_members_decode(data, len, &r->before, p->err);
+    if (rc) return rc;
+    r->before.conf_index = index;
+    if (p->cb && r->on_members) r->on_members(p->ctx, r, &previous);
+    return 0;
+}
+
 static bool on_entry(void *ctx, uint64_t index, uint64_t term, int type, const uint8_t *data, size_t len) {
     struct progress *p = ctx;
     struct replay *r = p->r;
     bool go_on = true;
     if (interrupted()) return false;
     int rc = type == LOG_ENTRY_CONFIGURATION
-                 ? archive_members_decode(data, len, &r->before, p->err)
+                 ? members_take(p, index, data, len)
                  : log_entry_items(index, term, type, data, len, on_command, p, &go_on, p->err);
     if (rc && p->rc == 0) p->rc = rc;
     if (p->rc || !go_on) return false;
-    if (type == LOG_ENTRY_CONFIGURATION) r->before.conf_index = index;
     r->index = index;
     r->term = term;
     r->next_command = index == p->to->index && !p->to->whole ? p->to->n + 1 : 0;

@@ -19,7 +19,9 @@ struct replay {
     uint64_t index, term;      /* of the last entry that is in the state; 0 when there is none */
     struct archive before;     /* its members and conf_index are those at `index`; its state is empty */
     struct event_watch *watch; /* the caller may set it, to get the events of the commands */
-    uint64_t last_wall_ms;     /* of the last command that was applied; 0 if the snapshot had everything */
+    /* The caller may set it, to get membership changes along with the commands of a replay_cb, and with its ctx. */
+    void (*on_members)(void *ctx, const struct replay *r, const struct archive *previous);
+    uint64_t last_wall_ms; /* of the last command that was applied; 0 if the snapshot had everything */
     /* private */
     uint32_t next_command; /* the first command of entry `index` that is not in the state; 0: all are */
     struct command_batch *batch;

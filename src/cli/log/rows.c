@@ -10,13 +10,22 @@
 #include "services/spec/service_history.h"
 #include "wire/arena.h"
 
-#define SUBJECT_MAX  8192
-#define VALUES_SHOWN 3 /* of one key */
-#define NAMES_MAX    2000
-#define NAMES_BYTES  (1u << 20)
+#define SUBJECT_MAX     8192
+#define VALUES_SHOWN    3 /* of one key */
+#define NAMES_MAX       2000
+#define NAMES_BYTES     (1u << 20)
+#define SENTENCES_BYTES (16u << 20)
+#define INDENT          4
+#define WRAP_LEAST      20
 
-void log_rows_begin(struct log_rows *r, enum output output, bool full, struct log_context *context) {
+bool log_describes(enum output output, bool describe) {
+    return output == OUTPUT_TABLE && (describe || print_width() != 0);
+}
+
+void log_rows_begin(struct log_rows *r, enum output output, bool full, bool describe, struct log_context *context) {
     *r = (struct log_rows){.output = output, .full = full, .narrow = print_width() != 0, .context = context};
+    r->describes = log_describes(output, describe);
+    if (r->describes) log_context_describe(context);
     if (output != OUTPUT_TABLE)
         rows_begin(&r->rows, output);
     else if (r->narrow)
@@ -89,6 +98,49 @@ static char *subject_text(const struct subject *s) {
     return s->text.failed ? (char *)(uintptr_t) "-" : (char *)s->text.data;
 }
 
+/* ---- sentences ---- */
+
+/* Breaks lines between words. A word that is longer than a line stays whole. */
+static void sentence_print(char *text) {
+    const size_t width = print_width();
+    size_t used = 0;
+    char *rest = NULL;
+    text_plain(text);
+    for (const char *word = strtok_r(text, " ", &rest); word; word = strtok_r(NULL, " ", &rest)) {
+        const size_t letters = text_letters(word);
+        if (used && width >= WRAP_LEAST && used + 1 + letters > width) {
+            (void)putchar('\n');
+            used = 0;
+        }
+        const int spaces = used ? 1 : INDENT;
+        printf("%*s%s", spaces, "", word);
+        used += (size_t)spaces + letters;
+    }
+    if (used) (void)putchar('\n');
+}
+
+void log_sentences_print(struct log_context *context, const struct log_item *item) {
+    struct buf text;
+    buf_init(&text, SENTENCES_BYTES);
+    log_context_sentences(context, item, &text);
+    for (size_t at = 0; !text.failed && at < text.len;) {
+        char *sentence = (char *)text.data + at;
+        at += strlen(sentence) + 1;
+        sentence_print(sentence);
+    }
+    buf_done(&text);
+}
+
+/* The narrow table has only the time of day. */
+static void day_print(struct log_rows *r, const struct log_item *item) {
+    char wall[32];
+    if (!r->narrow || !item->command) return;
+    const int len = (int)strcspn(wall_text(item->command->wall_ms, wall), "T");
+    if (!strncmp(r->day, wall, (size_t)len)) return;
+    (void)snprintf(r->day, sizeof r->day, "%.*s", len, wall);
+    printf("-- %s (UTC) --\n", r->day);
+}
+
 /* ---- rows ---- */
 
 static void table_item(const struct log_rows *r, const struct log_item *item, const struct subject *subject,
@@ -150,10 +202,13 @@ void log_rows_item(struct log_rows *r, const struct log_item *item) {
     }
     (void)snprintf(position, sizeof position, "%" PRIu64 ".%" PRIu32, item->index, item->n);
     subject_make(r, item, &subject);
-    if (r->output == OUTPUT_TABLE)
+    if (r->output == OUTPUT_TABLE) {
+        day_print(r, item);
         table_item(r, item, &subject, position);
-    else
+    } else {
         json_item(r, item, &subject, position);
+    }
+    if (r->describes) log_sentences_print(r->context, item);
     buf_done(&subject.text);
     arena_done(&subject.arena);
 }

@@ -55,15 +55,65 @@ static void definitions_gather(struct definitions *d, const struct records both[
         if (one.kind == RECORD_SERVICE) definitions_want(d, &one);
 }
 
-/* ---- output ---- */
+/* ---- selection ---- */
+
+enum change { CHANGE_ADDED, CHANGE_CHANGED, CHANGE_REMOVED, CHANGES };
 
 struct diff {
+    bool has_kinds, kinds[RECORD_LAST + 1];
+    const char *object; /* NULL selects all */
+    bool folds;         /* bookkeeping appears only in the summary */
+    uint64_t counts[RECORD_LAST + 1][CHANGES];
     enum output output;
     struct rows rows;
     uint64_t changes;
     struct service_labels labels;
     struct definitions definitions;
 };
+
+static int kinds_parse(const char *list, struct diff *d, struct err *err) {
+    d->has_kinds = true;
+    do {
+        char name[48];
+        enum record_kind kind;
+        const size_t len = strcspn(list, ",");
+        (void)snprintf(name, sizeof name, "%.*s", (int)len, list);
+        if (record_kind_parse(name, &kind))
+            return err_set(err, ERR_INVALID,
+                           "unknown record kind '%s'; conclave state show begins each row with a kind", name);
+        d->kinds[kind] = true;
+        list += len;
+    } while (*list++);
+    return 0;
+}
+
+static bool is_bookkeeping(enum record_kind kind) {
+    return kind == RECORD_GLOBALS || kind == RECORD_AUDIT || kind == RECORD_IDEMPOTENCY_KEY ||
+           kind == RECORD_RETIRED_SERVICE || kind == RECORD_RETIRED_STACK || kind == RECORD_DEPLOYMENT_PART ||
+           kind == RECORD_BATCH_PART || kind == RECORD_BATCH_INPUT;
+}
+
+/* A service includes its tasks and slots ("web.1"), and its versions ("2 of web"). */
+static bool id_belongs_to(const char *id, const char *object) {
+    const size_t len = strlen(object);
+    const char *of = strstr(id, " of ");
+    return (!strncmp(id, object, len) && (!id[len] || id[len] == '.')) || (of && !strcmp(of + strlen(" of "), object));
+}
+
+static bool is_selected(const struct diff *d, const struct record *record) {
+    if (d->has_kinds && !d->kinds[record->kind]) return false;
+    if (!d->object || record_is_called(record, d->object)) return true;
+    const char *label = service_labels_id(&d->labels, record);
+    struct buf id;
+    buf_init(&id, TEXT_MAX);
+    record_id(record, &id);
+    bool selected =
+        (label && id_belongs_to(label, d->object)) || (!id.failed && id_belongs_to((const char *)id.data, d->object));
+    buf_done(&id);
+    return selected;
+}
+
+/* ---- output ---- */
 
 static void table_keys(const Conclave__Tools__StateChange *c) {
     char wall[32];
@@ -113,6 +163,7 @@ static void change_print(struct diff *d, const struct record *before, const stru
     struct record_changes changes;
     struct arena keys;
     struct buf id;
+    if (d->folds && is_bookkeeping(one->kind)) return;
     arena_init(&keys, KEYS_BYTES);
     buf_init(&id, TEXT_MAX);
     record_id(one, &id);
@@ -127,7 +178,6 @@ static void change_print(struct diff *d, const struct record *before, const stru
     c.fields = changes.rows;
     c.n_fields = changes.n;
     record_keys_fill(&d->definitions, before, after, &keys, &c);
-    d->changes++;
     if (d->output == OUTPUT_TABLE)
         table_change(&c);
     else
@@ -137,6 +187,29 @@ static void change_print(struct diff *d, const struct record *before, const stru
     buf_done(&id);
 }
 
+static void change_count(struct diff *d, const struct record *before, const struct record *after) {
+    if (!after->data)
+        d->counts[before->kind][CHANGE_REMOVED]++;
+    else
+        d->counts[after->kind][before->data ? CHANGE_CHANGED : CHANGE_ADDED]++;
+    d->changes++;
+}
+
+static void summary_print(const struct diff *d) {
+    bool folded = false;
+    printf("%-20s %8s %8s %8s\n", "KIND", "ADDED", "CHANGED", "REMOVED");
+    for (unsigned kind = RECORD_GLOBALS; kind <= RECORD_LAST; kind++) {
+        const uint64_t *n = d->counts[kind];
+        if (!n[CHANGE_ADDED] && !n[CHANGE_CHANGED] && !n[CHANGE_REMOVED]) continue;
+        const bool folds = d->folds && is_bookkeeping((enum record_kind)kind);
+        printf("%-20s %8" PRIu64 " %8" PRIu64 " %8" PRIu64 "%s\n", record_kind_name(kind), n[CHANGE_ADDED],
+               n[CHANGE_CHANGED], n[CHANGE_REMOVED], folds ? "  (folded)" : "");
+        folded |= folds;
+    }
+    if (folded) printf("To list the folded bookkeeping records, add --all or --kind KIND.\n");
+    (void)putchar('\n');
+}
+
 static int compare(const struct record *a, const struct record *b) {
     if (!a->kind) return 1;
     if (!b->kind) return -1;
@@ -144,20 +217,19 @@ static int compare(const struct record *a, const struct record *b) {
     return a->number < b->number ? -1 : a->number > b->number;
 }
 
-static void diff_print(struct diff *d, struct records *before, struct records *after) {
+/* Calls `visit` for each selected record that differs. */
+static void diff_walk(struct diff *d, const struct records both[2],
+                      void (*visit)(struct diff *d, const struct record *before, const struct record *after)) {
+    struct records before = both[0], after = both[1];
     const struct record none = {0};
     while (!interrupted()) {
-        struct record a = records_peek(before), b = records_peek(after);
+        struct record a = records_peek(&before), b = records_peek(&after);
         if (!a.kind && !b.kind) break;
         int order = compare(&a, &b);
-        if (order < 0)
-            change_print(d, &a, &none);
-        else if (order > 0)
-            change_print(d, &none, &b);
-        else if (a.data && b.data && (a.len != b.len || memcmp(a.data, b.data, a.len) != 0))
-            change_print(d, &a, &b);
-        if (order <= 0) records_skip(before, &a);
-        if (order >= 0) records_skip(after, &b);
+        bool differs = order != 0 || (a.data && b.data && (a.len != b.len || memcmp(a.data, b.data, a.len) != 0));
+        if (differs && is_selected(d, order < 0 ? &a : &b)) visit(d, order <= 0 ? &a : &none, order >= 0 ? &b : &none);
+        if (order <= 0) records_skip(&before, &a);
+        if (order >= 0) records_skip(&after, &b);
     }
 }
 
@@ -218,7 +290,16 @@ CLI_COMMAND("state", "diff", state_diff_main, "FROM TO", .help = "show state cha
                      "a relative\ntime such as 3d, or now.");
 int state_diff_main(int argc, char **argv) {
     struct options o = {0};
-    const struct flag table[] = {OPTION_FLAGS(o), LOG_SOURCE_FLAGS(o), {0}};
+    struct diff diff = {0};
+    const char *kinds = NULL;
+    bool all = false;
+    const struct flag table[] = {
+        OPTION_FLAGS(o),
+        LOG_SOURCE_FLAGS(o),
+        {"kind", FLAG_STRING, &kinds, 1, 1000, false, "LIST", "filter by record kind: service,volume,..."},
+        {"object", FLAG_STRING, &diff.object, 1, 255, false, "NAME", "filter by the name, ID or number of a record"},
+        {"all", FLAG_BOOL, &all, 0, 0, false, NULL, "on a terminal, also list audit records and other bookkeeping"},
+        {0}};
     struct err err = {0};
     struct moment at[2] = {0};
     struct records records[2] = {0};
@@ -229,14 +310,19 @@ int state_diff_main(int argc, char **argv) {
     buf_init(&records[0].bytes, RECORDS_MAX);
     buf_init(&records[1].bytes, RECORDS_MAX);
     int rc = positions_parse(argv + rest, argc - rest, at, &err);
-    struct diff diff = {.output = o.output};
+    if (rc == 0 && kinds) rc = kinds_parse(kinds, &diff, &err);
+    const bool on_terminal = o.output == OUTPUT_TABLE && print_width() != 0;
+    diff.output = o.output;
+    diff.folds = on_terminal && !all && !kinds;
     service_labels_init(&diff.labels);
     definitions_init(&diff.definitions);
     if (rc == 0) rc = states_take(&o, at, records, &diff.labels, &err);
     if (rc == 0) {
         definitions_gather(&diff.definitions, records);
         if (o.output != OUTPUT_TABLE) rows_begin(&diff.rows, o.output);
-        diff_print(&diff, &records[0], &records[1]);
+        diff_walk(&diff, records, change_count);
+        if (on_terminal && diff.changes) summary_print(&diff);
+        diff_walk(&diff, records, change_print);
         if (o.output != OUTPUT_TABLE) rows_end(&diff.rows);
         if (o.output == OUTPUT_TABLE && diff.changes == 0) printf("no difference\n");
     }

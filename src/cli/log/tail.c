@@ -80,11 +80,12 @@ int log_tail_main(int argc, char **argv) {
     struct options o = {0};
     struct log_filter filter = {.recent = true};
     uint64_t count = 10;
-    bool following = false;
+    bool following = false, describe = false;
     const struct flag table[] = {
         OPTION_FLAGS(o),
         LOG_SOURCE_FLAGS(o),
         LOG_FILTER_FLAGS(filter),
+        LOG_DESCRIBE_FLAG(describe),
         {"count,n", FLAG_U64, &count, 0, TAIL_MAX, false, "N", "show the last N commands (default: 10)"},
         {"follow,f", FLAG_BOOL, &following, 0, 0, false, NULL, "stream new commands as they are logged"},
         {0}};
@@ -101,7 +102,7 @@ int log_tail_main(int argc, char **argv) {
     if (rc == 0) rc = log_open(&o, &filter, &source, &err);
     if (rc) return fail(&err);
     struct log_rows rows;
-    log_rows_begin(&rows, o.output, false, filter.context);
+    log_rows_begin(&rows, o.output, false, describe, filter.context);
     rc = last_find(source, &filter, (size_t)count, log_filter_narrows(&filter), &err);
     if (rc == 0) rc = log_source_walk(source, &filter, on_item, &rows, &err);
     if (rc == 0 && following) rc = follow(source, &filter, &rows, &err);

@@ -85,7 +85,9 @@ static void changes_make(struct history *h, const struct watched *w, const struc
     if (before.data && !after.data)
         on_record_change(&h->changes, "record", "in the history", "dropped: the history is bounded");
     else if (after.data)
-        record_diff(&before, &after, (struct record_listener){on_record_change, &h->changes, true});
+        record_diff(
+            &before, &after,
+            (struct record_listener){on_record_change, &h->changes, h->output != OUTPUT_TABLE || !print_width()});
 }
 
 static void event_table(const Conclave__Tools__TaskEvent *e) {
