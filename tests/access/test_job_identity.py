@@ -3,15 +3,20 @@
 
 import json
 import pathlib
+import re
 import shutil
 import stat
 import subprocess
+import sys
 
 import pytest
-from cluster import BINARY, Endpoint, request
+from cluster import BINARY, TOP, Endpoint, request
 from images import tool
 from marks import needs_root
 from testbed import PATIENCE, Testbed, isolate, until
+
+sys.path.insert(0, str(TOP / "tests/manual"))
+from guide import User, text_of
 
 pytestmark = needs_root
 
@@ -33,7 +38,9 @@ def where():
 @pytest.fixture(scope="module")
 def bed(where):
     flags = ("--host-paths", f"{where}/c/layout,{where}/work,{where}/bin")
-    with Testbed(where / "c", masters=3, tls=True, images=True, agent_flags=flags) as made:
+    made = Testbed(where / "c", masters=3, tls=True, images=True, agent_flags=flags)
+    made.cluster.hold_ca_key()  # Their certificates then name their addresses, as on installed hosts.
+    with made:
         made.user("ada", "run lab as nobody,daemon", "run shop as nobody")
         made.user("bob", "run lab as nobody")
         yield made
@@ -146,6 +153,23 @@ def test_the_commands_work_inside_a_job(bed, where, driver):
     driver.shell(f"scancel {number}")
     entries = [(one["principal"], one["action"]) for one in bed.get("audit")["entries"] if driver.task in one["detail"]]
     assert set(entries) == {("ada", "batch_put"), ("ada", "batch_change")}
+
+
+def test_the_guide_works_as_it_stands(bed, where, driver):
+    variables = bed.environment() | {"PATH": f"{where}/bin:/usr/bin:/bin", "CONCLAVE_USER": "nobody"}
+    user = User(text_of("JOB-IDENTITY.md"), where / "work/guide", variables)
+    user.write("nextflow", f"#!/bin/sh\nexec {where}/bin/conclave batch run --name step true")
+    user.stands_for["nextflow"] = "./nextflow"
+    user.type("nextflow run")
+    user.run("conclave batch show step", "^parent +batch ")
+    user.write("controller.sh", "#!/bin/sh\n#SBATCH --hold --job-name=controller\ntrue")
+    user.type("sbatch controller.sh")
+    user.run("conclave batch show controller", "^identity +submit")
+    user.type("role set lab")
+    bed.cli("role", "reset", "lab")
+    assert '"name":"step"' in driver.shell(user.left.popleft())
+    bed.tokens["bob"] = re.search(r"^\S+$", user.type("user token bob"), re.M)[0]
+    assert not user.left
 
 
 def test_a_jobs_own_token_takes_precedence(bed, gang):

@@ -24,6 +24,7 @@ TYPED_BY = {
     "DUMP-BACKUPS.md": "containers/test_backups.py",
     "FLOATING-IP.md": "containers/test_proxy.py",
     "HTTPS.md": "containers/test_https.py",
+    "JOB-IDENTITY.md": "access/test_job_identity.py",
     "TUTORIAL.md": "lib/tutorial_steps.py",
 }
 # The sections that docker_and_ipv6.py types.
