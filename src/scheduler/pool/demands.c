@@ -132,8 +132,7 @@ void demand_retry(struct demand *demand) {
 }
 
 bool demand_unschedulable(const struct demand *demand) {
-    return demand->request.count > request_nominated_tasks(&demand->request.nominations) &&
-           queue_empty(&demand->in_searching) && !timer_is_set(&demand->retry);
+    return demand_found_no_machine(demand);
 }
 
 bool pool_quota_allows(struct pool *pool, const char *role, const struct resources *amounts) {

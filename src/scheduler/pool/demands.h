@@ -36,6 +36,12 @@ struct demand {
     struct queue in_shape, in_searching, in_preferring;
 };
 
+/* The pool's own form of demand_unschedulable, for the parts that demands.c calls. */
+static inline bool demand_found_no_machine(const struct demand *demand) {
+    return demand->request.count > request_nominated_tasks(&demand->request.nominations) &&
+           queue_empty(&demand->in_searching) && !timer_is_set(&demand->retry);
+}
+
 struct machine_demands {             /* private */
     struct queue preferring_demands; /* those that are pending */
     uint32_t preference_count;       /* all demands that point to the machine */

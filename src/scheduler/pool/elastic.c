@@ -46,7 +46,7 @@ static bool is_behind_in_role(struct pool *pool, const struct pending_request *r
     static const struct resources_size any = {{INT64_MAX, INT64_MAX, INT64_MAX}};
     if (!leaf_is_batches(request->leaf)) return false;
     const struct demand *first = batch_order_next(pool, services_of(request->leaf), NULL, &any);
-    return first && batch_order_outranks(first, demand_of(request)) && demand_unschedulable(first) &&
+    return first && batch_order_outranks(first, demand_of(request)) && demand_found_no_machine(first) &&
            first->request.elastic.failed_claims == 0 && !request_backs_off(&first->request.preemption, pool->now_ms);
 }
 

@@ -365,7 +365,7 @@ bool pool_could_preempt(struct pool *pool, uint32_t framework, const struct reso
 static uint32_t nominations_wanted(const struct pending_request *request) {
     const struct demand *demand = demand_of(request);
     if (demand)
-        return demand_unschedulable(demand) ||
+        return demand_found_no_machine(demand) ||
                        (packing_blocked_by_offer(&demand->packing) && !demand_is_searching(demand))
                    ? request->count
                    : 0;
