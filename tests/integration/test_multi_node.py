@@ -146,6 +146,10 @@ srun -N1 -n1 -w a2 hostname >>by-name"""
     script(site, body)
     site.run("conclave batch run --gang 2 --max-per-machine 1 job.sh")
     assert [site.lines(name) for name in ("all", "by-address", "by-name")] == [["script"] * 2, ["1 0"], ["a2"]]
+    for value in "$(hostname)", '"$head"':
+        script(site, f"head=$(hostname -s)\nsrun -N1 -n1 -w {value} echo step >>once")
+        site.run("conclave batch run --gang 2 --max-per-machine 1 job.sh")
+    assert site.lines("once") == ["step"] * 2
     site.write("one.sh", "#!/bin/sh\n#SBATCH --mem=100M -o one\nsrun -w elsewhere echo ran\n")
     site.run("sbatch --wait one.sh")
     assert site.lines("one") == ["ran"]

@@ -3,16 +3,18 @@
 
 #include <inttypes.h>
 
+#include "base/array.h"
 #include "base/number.h"
 #include "cli/slurm/srun_options.h"
 
-#define BLANKS     " \t\r"
-#define OPERATORS  "\n;&|()`"
-#define WORD_BYTES 64         /* No name is longer. */
-#define UNKNOWN    UINT32_MAX /* a count that a variable gives */
+#define BLANKS       " \t\r"
+#define OPERATORS    "\n;&|()`"
+#define NAME_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
+#define WORD_BYTES   64         /* No name is longer. */
+#define UNKNOWN      UINT32_MAX /* a count that a variable gives */
 
 struct scan {
-    const char *at;
+    const char *text, *at;
     unsigned line;
     char word[WORD_BYTES];
     struct slurm_spread job;
@@ -72,20 +74,41 @@ struct step {
     uint64_t tasks, nodes, each; /* 0: not given */
 };
 
-static void option_note(struct scan *s, const struct srun_option *option) {
+static bool mentions_own_host(const char *text, size_t len) {
+    static const char *const forms[] = {"$(hostname", "`hostname", "uname -n", "HOSTNAME", "SLURMD_NODENAME"};
+    for (size_t i = 0; i < ARRAY_SIZE(forms); i++)
+        if (memmem(text, len, forms[i], strlen(forms[i]))) return true;
+    return false;
+}
+
+/* Whether the value, or a variable that it begins with, is the name of the host that evaluates it. Each member of a gang
+ * would then take itself for the named one, although the script means the first. */
+static bool is_own_host(const struct scan *s, const char *value) {
+    char assignment[WORD_BYTES + 1];
+    if (mentions_own_host(value, strlen(value))) return true;
+    if (*value != '$') return false;
+    value += strspn(value, "${");
+    (void)snprintf(assignment, sizeof assignment, "%.*s=", (int)strspn(value, NAME_LETTERS), value);
+    for (const char *at = s->text; *assignment != '=' && (at = strstr(at, assignment)); at += strcspn(at, "\n"))
+        if ((at == s->text || !strchr(NAME_LETTERS, at[-1])) && mentions_own_host(at, strcspn(at, "\n"))) return true;
+    return false;
+}
+
+static void option_note(struct scan *s, unsigned line, const struct srun_option *option, const char *value) {
     if (option->fate == SRUN_HONOURED || s->noted[option - srun_options]) return;
     if (s->job.kind == SPREAD_MULTI_NODE && srun_option_places_tasks(option)) return;
-    if (s->job.kind == SPREAD_GANG && option->letter == 'w') return;
+    if (s->job.kind == SPREAD_GANG && option->letter == 'w' && !(value && is_own_host(s, value))) return;
     s->noted[option - srun_options] = true;
     if (option->fate == SRUN_LEFT_OUT) (void)buf_printf(s->named, ",%s", option->name + 2);
-    (void)buf_printf(s->notes, "%u: srun option %s is not supported, %s\n", s->line, option->name,
+    (void)buf_printf(s->notes, "%u: srun option %s is not supported, %s\n", line, option->name,
                      option->fate == SRUN_LEFT_OUT ? "so it is ignored" : "so this step and its job will fail");
 }
 
 /* `value` is what the option's own word has of it, or NULL. */
 static void option_take(struct scan *s, const struct srun_option *option, const char *value, struct step *step) {
-    option_note(s, option);
+    const unsigned line = s->line;
     if (!value && option->value == SRUN_VALUE && word_next(s, true)) value = s->word;
+    option_note(s, line, option, value);
     uint64_t count = UNKNOWN;
     if (value) (void)number_parse(value, strlen(value), UNKNOWN, &count);
     if (option->letter == 'n') step->tasks = count;
@@ -159,14 +182,15 @@ static void word_judge(struct scan *s, bool first) {
     else if (first && strcmp(s->word, "scontrol") == 0)
         scontrol_read(s);
     else if (first && !equals && is_among(name, " sbatch squeue sacct scancel sinfo "))
-        (void)buf_printf(s->notes, "%u: %s requires Conclave credentials, which are not available to scripts\n",
-                         s->line, name);
+        (void)buf_printf(
+            s->notes, "%u: %s requires Conclave credentials, which a script has only with CONCLAVE_IDENTITY=submit\n",
+            s->line, name);
     else if (first && !equals && is_among(name, " sacctmgr salloc sattach sbcast seff sgather sstat "))
         (void)buf_printf(s->notes, "%u: %s is not available in Conclave\n", s->line, name);
 }
 
 void slurm_calls_note(const char *text, struct slurm_spread job, struct buf *named, struct buf *notes) {
-    struct scan s = {.at = text, .line = 1, .job = job, .named = named, .notes = notes};
+    struct scan s = {.text = text, .at = text, .line = 1, .job = job, .named = named, .notes = notes};
     for (bool first = true; *s.at;) {
         if (word_next(&s, false)) {
             const bool leads = is_among(s.word, " ! { do elif else eval exec if then time trap until while ");

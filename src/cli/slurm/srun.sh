@@ -109,6 +109,7 @@ _name=ntasks && number_check "$_count"
 
 # Every member of a gang runs this srun. If -w names members, by address or by host name, only those start copies.
 _members=$SLURM_NNODES _place=$SLURM_NODEID _list=$SLURM_JOB_NODELIST
+case $SLURM_WRAP_NAMED, in *,nodelist,*) _wanted= ;; esac
 if [ "$_gang" ] && [ "$_wanted" ]; then
     _wanted=" $("$_own/scontrol" show hostnames "$_wanted" | tr '\n' ' ')" _i=0 _n=0 _named='' _rest=$CONCLAVE_HOSTS,
     for _name in $(echo "$_list" | tr , ' '); do
