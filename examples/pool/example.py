@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Three teams share one pool: Hadoop and Cassandra, Spark, and a web service that comes last."""
+"""Three teams share one pool: Hadoop and Cassandra, two versions of Spark, and a web service that comes last."""
 
 import collections
 import contextlib
@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import jvm
+import spark4
 from cassandra import example as cassandra
 from claims import check, equal
 from cluster import request
@@ -18,7 +19,7 @@ from packages import PACKAGES
 from singularity.client import Singularity
 from spark import example as spark
 
-VERSION = f"Spark {spark.VERSION}, Hadoop {hadoop.VERSION}, Cassandra {cassandra.VERSION}"
+VERSION = f"Spark {spark.VERSION} and {spark4.VERSION}, Hadoop {hadoop.VERSION}, Cassandra {cassandra.VERSION}"
 VARIANTS = ("open",)
 AGENT_RESOURCES = "cpus:6;mem:12288;disk:8192;ports:[31000-31999]"
 HOSTS = ["127.0.0.21", "127.0.0.22", "127.0.0.23"]
@@ -28,6 +29,7 @@ TERMS = {
     "analytics": ["--limit", "cpus:12;mem:12G"],
 }
 SPARK_CPUS = 18 - 10 - 3  # what no guarantee holds back
+SPARK4_CPUS = 2  # of those
 SPARK_SETTINGS = {
     "spark.cores.max": 100,
     "spark.executor.cores": 1,
@@ -36,7 +38,7 @@ SPARK_SETTINGS = {
 
 
 def install() -> None:
-    for example in spark, hadoop, cassandra:
+    for example in spark, spark4, hadoop, cassandra:
         example.install()
 
 
@@ -123,13 +125,16 @@ def run(cluster: Any) -> str:
         env = {**hadoop.start_daemons(singularity), "PACKAGES": str(PACKAGES)}
         words: collections.Counter[str] = hadoop.store_words(cluster, env)
         cassandra.start_load(cluster, HOSTS)
+        spark4.submit(cluster, "analytics", SPARK4_CPUS)
+        spark4.await_stage(cluster, "map", SPARK4_CPUS)
         spark.submit(cluster, "analytics", SPARK_SETTINGS)
-        spark.await_stage(cluster, "map", SPARK_CPUS)
+        spark.await_stage(cluster, "map", SPARK_CPUS - SPARK4_CPUS)
         equal(cpus(cluster), {"data": 10, "analytics": SPARK_CPUS, "web": 0}, "processors before the web service")
         addresses = start_web(cluster)
         cluster.wait("3 web servers answer", lambda: all(map(answers, addresses)))
         for stage in "map", "shuffle":
-            spark.await_stage(cluster, stage, SPARK_CPUS)
+            spark.await_stage(cluster, stage, SPARK_CPUS - SPARK4_CPUS)
+            spark4.await_stage(cluster, stage, SPARK4_CPUS)
             hadoop.start_count(cluster, env, f"/counts-{stage}")
             singularity.kill_leader()
             spark.await_subscribed(cluster)
@@ -138,11 +143,14 @@ def run(cluster: Any) -> str:
             equal(cpus(cluster), {"data": 10, "analytics": SPARK_CPUS, "web": 3}, "processors under the new leader")
             hadoop.check_count(cluster, env, f"/counts-{stage}", words)
             (cluster.where / f"{stage}.open").touch()
+            spark4.finish_stage(cluster, "map")
         spark.check_sums(cluster)
+        spark4.finish_stage(cluster, "shuffle")  # Spark 3 would otherwise start executors in the space that this frees.
+        spark4.check_sums(cluster)
         rows = cassandra.finish_load(cluster)
     volumes = json.loads(request(cluster.masters[0], "GET", "/conclave/v1/volumes", timeout=120)[2])["volumes"]
     equal([(one["name"], one["state"]) for one in volumes], [("cassandra", "kept")] * 3, "the volumes")
     return (
-        f"Spark summed 300,000 squares on the {SPARK_CPUS} processors that no guarantee held back; Hadoop counted "
-        f"200,000 words twice; Cassandra kept {rows} rows in 3 volumes; the web service came last and got its 3"
+        f"Spark 3 and 4 each summed 300,000 squares on the {SPARK_CPUS} processors that no guarantee held back; Hadoop "
+        f"counted 200,000 words twice; Cassandra kept {rows} rows in 3 volumes; the web service came last and got its 3"
     )
