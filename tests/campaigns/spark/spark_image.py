@@ -18,7 +18,13 @@ def spark_image(where: pathlib.Path, java: pathlib.Path, spark_home: pathlib.Pat
     with tarfile.open(where / "spark.tar", "w", dereference=True) as layer:
         for name, path in {*re.findall(r"^\t(\S+) => (/\S+)", libraries, re.M)}:
             layer.add(path, f"lib/{name}")
+        libc = pathlib.Path(re.search(r"libc.so.6 => (\S+)", libraries)[1])
+        for name in "libpthread.so.0", "libdl.so.2", "librt.so.1":  # for the native code in Spark's jars
+            layer.add(libc.with_name(name), f"lib/{name}")
         layer.add(re.search(r"^\t(/\S+)", libraries, re.M)[1])  # the dynamic loader
+        (where / "tmp").mkdir()
+        (where / "tmp").chmod(0o1777)
+        layer.add(where / "tmp", "tmp")
         layer.add(java, "opt/java")
         for jar in (spark_home / "jars").iterdir():
             if not UNUSED_JARS.search(jar.name):
