@@ -29,7 +29,7 @@ TERMS = {
     "analytics": ["--limit", "cpus:12;mem:12G"],
 }
 SPARK_CPUS = 18 - 10 - 3  # what no guarantee holds back
-SPARK4_CPUS = 2  # of those
+SPARK4_CPUS = 2  # borrowed from the idle guarantee of the web service
 SPARK_SETTINGS = {
     "spark.cores.max": 100,
     "spark.executor.cores": 1,
@@ -110,6 +110,16 @@ def start_web(cluster: Any) -> list[str]:
     return [f"{copy['address']}:{copy['ports'][0]['port']}" for copy in told["copies"] if copy.get("ready")]
 
 
+def run_spark4(cluster: Any) -> None:
+    """Its executors are batches, which can use capacity that is not offered to frameworks."""
+    spark4.submit(cluster, "analytics", SPARK4_CPUS)
+    spark4.await_stage(cluster, "map", SPARK4_CPUS)
+    equal(cpus(cluster)["analytics"], SPARK_CPUS + SPARK4_CPUS, "processors of both versions of Spark")
+    for stage in "map", "shuffle":
+        spark4.finish_stage(cluster, stage)
+    spark4.check_sums(cluster)
+
+
 def answers(address: str) -> bool:
     with contextlib.suppress(OSError):
         return bool(request(address, "GET", "/", timeout=60)[0] == 200)
@@ -125,16 +135,14 @@ def run(cluster: Any) -> str:
         env = {**hadoop.start_daemons(singularity), "PACKAGES": str(PACKAGES)}
         words: collections.Counter[str] = hadoop.store_words(cluster, env)
         cassandra.start_load(cluster, HOSTS)
-        spark4.submit(cluster, "analytics", SPARK4_CPUS)
-        spark4.await_stage(cluster, "map", SPARK4_CPUS)
         spark.submit(cluster, "analytics", SPARK_SETTINGS)
-        spark.await_stage(cluster, "map", SPARK_CPUS - SPARK4_CPUS)
+        spark.await_stage(cluster, "map", SPARK_CPUS)
+        run_spark4(cluster)
         equal(cpus(cluster), {"data": 10, "analytics": SPARK_CPUS, "web": 0}, "processors before the web service")
         addresses = start_web(cluster)
         cluster.wait("3 web servers answer", lambda: all(map(answers, addresses)))
         for stage in "map", "shuffle":
-            spark.await_stage(cluster, stage, SPARK_CPUS - SPARK4_CPUS)
-            spark4.await_stage(cluster, stage, SPARK4_CPUS)
+            spark.await_stage(cluster, stage, SPARK_CPUS)
             hadoop.start_count(cluster, env, f"/counts-{stage}")
             singularity.kill_leader()
             spark.await_subscribed(cluster)
@@ -143,14 +151,12 @@ def run(cluster: Any) -> str:
             equal(cpus(cluster), {"data": 10, "analytics": SPARK_CPUS, "web": 3}, "processors under the new leader")
             hadoop.check_count(cluster, env, f"/counts-{stage}", words)
             (cluster.where / f"{stage}.open").touch()
-            spark4.finish_stage(cluster, "map")
         spark.check_sums(cluster)
-        spark4.finish_stage(cluster, "shuffle")  # Spark 3 would otherwise start executors in the space that this frees.
-        spark4.check_sums(cluster)
         rows = cassandra.finish_load(cluster)
     volumes = json.loads(request(cluster.masters[0], "GET", "/conclave/v1/volumes", timeout=120)[2])["volumes"]
     equal([(one["name"], one["state"]) for one in volumes], [("cassandra", "kept")] * 3, "the volumes")
     return (
-        f"Spark 3 and 4 each summed 300,000 squares on the {SPARK_CPUS} processors that no guarantee held back; Hadoop "
-        f"counted 200,000 words twice; Cassandra kept {rows} rows in 3 volumes; the web service came last and got its 3"
+        f"Spark summed 300,000 squares on the {SPARK_CPUS} processors that no guarantee held back, and Spark 4 on "
+        f"{SPARK4_CPUS} borrowed ones; Hadoop counted 200,000 words twice; Cassandra kept {rows} rows in 3 volumes; "
+        "the web service came last and got its 3"
     )

@@ -2,7 +2,8 @@
 # ./dev frameworks NAME [ARG...]: a real framework runs a job through two killed leaders.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
-python=(python3 -B examples/run.py "$@")
+# The pinned Cassandra driver cannot be installed on current Python releases.
+python=(/usr/bin/python3 -B examples/run.py "$@")
 bash tools/dev/deps.sh up
 "${python[@]}" --check-usage || exit 64
 bash tools/dev/deps.sh build unit java
