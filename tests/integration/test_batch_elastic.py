@@ -103,7 +103,9 @@ def test_a_new_time_limit_reaches_a_running_task_also_after_its_agent_was_away(b
     until("the agent has saved the limit", lambda: list(bed.where.rglob("time-limit")))
     assert submit(bed, "--time", "1h", "--key", "long", f"touch {home}/up; exec sleep 1000") == extended
     bed.hosts.kill_agent()
+    until("the agent is away", lambda: not bed.get("agents")["agents"][0].get("connected"))
     bed.cli("batch", "update", extended, "--time", "1s", user="ann")
+    assert "is not connected" in bed.text("batch", "update", extended, "--time", "1h", status=1)
     bed.hosts.start_agent()
     until("the task has ended", lambda: batch(bed, extended)["ended"])
     assert batch(bed, extended)["failures"][0]["cause"] == "time limit"

@@ -96,6 +96,8 @@ struct batch;
 void agents_time_limits_changed(struct agents *a);
 /* Returns a connected agent that runs a task of the batch and is too old to change its time limit, or NULL. */
 const struct agent *agents_with_fixed_time_limit(struct agents *a, const struct batch *batch);
+/* Returns a disconnected agent that runs a task of the batch, or NULL. */
+const struct agent *agents_absent_from_batch(struct agents *a, const struct batch *batch);
 
 /* Each sends one order. Without a welcomed link it is dropped: the state still owes it, and the next Hello settles
  * that. */

@@ -41,3 +41,12 @@ const struct agent *agents_with_fixed_time_limit(struct agents *a, const struct 
     }
     return NULL;
 }
+
+const struct agent *agents_absent_from_batch(struct agents *a, const struct batch *batch) {
+    const struct state *state = a->lead->state;
+    for (uint64_t number = 0; (number = bits_next(&batch->tasks, number));) {
+        const uint32_t agent = state_task(state, number)->agent;
+        if (!agents_link_of(a, agent)) return state_agent(state, agent);
+    }
+    return NULL;
+}

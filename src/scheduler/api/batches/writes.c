@@ -272,16 +272,24 @@ void batch_update_serve(const struct call *call, const struct batch *batch) {
     const bool may_extend = !caller_is_job(call->caller) && caller_may(call->caller, RIGHT_OPERATE);
     const bool sets_time = body->has_time_limit_ms && body->time_limit_ms != batch_time_limit_ms(batch);
     const struct agent *outdated = sets_time ? agents_with_fixed_time_limit(call->parts->agents, batch) : NULL;
+    const bool extends = sets_time && batch_time_limit_grows(batch, body->time_limit_ms);
+    const struct agent *absent =
+        extends && call->lead->current ? agents_absent_from_batch(call->parts->agents, batch) : NULL;
     if (!body->has_time_limit_ms && !body->has_max_running)
         call_reply_text(call, 400, "Nothing to update: specify time_limit_ms, max_running or both");
     else if (body->time_limit_ms > BATCH_TIME_MAX_MS)
         call_reply_text(call, 400, "time_limit_ms: the time limit must not exceed 365 days; use 0 for no limit");
-    else if (sets_time && !may_extend && batch_time_limit_grows(batch, body->time_limit_ms))
+    else if (extends && !may_extend)
         call_reply_text(call, 403, "Raising or removing a time limit requires the operate permission: ask an operator");
     else if (outdated)
         call_reply_format(call, 409,
                           "The agent on %.64s is too old to change the time limit of its running task: upgrade it",
                           outdated->hostname);
+    else if (absent)
+        call_reply_format(call, 409,
+                          "The agent on %.64s is not connected, so its task would end at the old time limit: start the "
+                          "agent, or try again when it is unreachable",
+                          absent->hostname);
     else
         call_propose(call,
                      COMMAND(batch_change, .batch = batch->number, .what = (char *)"update",
