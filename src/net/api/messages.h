@@ -9,6 +9,7 @@
 #include "conclave/catalog.pb-c.h"
 #include "conclave/deployments.pb-c.h"
 #include "conclave/drill_api.pb-c.h"
+#include "conclave/history.pb-c.h"
 #include "conclave/images.pb-c.h"
 #include "conclave/incident_api.pb-c.h"
 #include "conclave/join.pb-c.h"
