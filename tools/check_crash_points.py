@@ -13,6 +13,7 @@ MARK = re.compile(r"CRASH_POINT\([^;,]*,\s*$")
 NOT_A_FILE = re.compile(r"\btold = |STDERR_FILENO")
 NOT_DURABLE = {
     "common/embedded.c": "write",                           # a file in memory
+    "history/segments.c": "pwrite fdatasync fsync ftruncate",  # samples, which are skipped if they are damaged
     "host/spawn.c": "write fallocate",                      # control groups, and a file in memory
     "host/tasks_scope.c": "write",                          # control groups
     "lifecycle/host_watch.c": "posix_spawn",                # tries whether a process can be made, and runs no program

@@ -1,1 +1,1 @@
-conclave_directory(conclave_agent_api LIBS conclave_agent_link conclave_operator)
+conclave_directory(conclave_agent_api LIBS conclave_agent_history conclave_agent_link conclave_operator)

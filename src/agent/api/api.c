@@ -21,7 +21,7 @@
 #include "wire/volume_stream.h"
 
 #define PROCESS_NAME  "/slave(1)"
-#define METRICS_BYTES (65536 + 256 * SERVICE_USE_MAX)
+#define METRICS_BYTES (65536 + 256 * SERVICE_TOTALS_MAX)
 
 static void health_handle(struct agent_api *a, const struct http_request *request) {
     (void)a;
@@ -57,7 +57,7 @@ static void metrics_handle(struct agent_api *a, const struct http_request *reque
     struct buf body;
     buf_init(&body, METRICS_BYTES);
     metrics_write(&a->options, &body);
-    service_use_metrics(a->use, &body);
+    service_totals_write(history_totals(a->history), &body);
     http_reply_buffer(request->exchange, PROMETHEUS_CONTENT_TYPE, &body);
 }
 
@@ -86,21 +86,6 @@ static void times_handle(struct agent_api *a, const struct http_request *request
 
 static void tasks_handle(struct agent_api *a, const struct http_request *request) {
     files_tasks(&a->options, request);
-}
-
-static void history_handle(struct agent_api *a, const struct http_request *request) {
-    char framework[ID_BYTES_MAX + 1], service[ID_BYTES_MAX + 1];
-    struct buf body;
-    struct json_writer w;
-    if (http_query_get(request->query, "framework_id", framework, sizeof framework) != 0 ||
-        http_query_get(request->query, "service", service, sizeof service) != 0) {
-        http_reply_text(request->exchange, 400, "Expecting 'framework_id' and 'service' in the query");
-        return;
-    }
-    buf_init(&body, OPERATOR_ANSWER_BYTES_MAX);
-    json_writer_init(&w, &body);
-    service_use_history(a->use, framework, service, &w);
-    http_reply_buffer(request->exchange, "application/json", &body);
 }
 
 static void archive_handle(struct agent_api *a, const struct http_request *request) {
@@ -161,7 +146,8 @@ static const struct agent_route {
     {"/containers", READS, RIGHT_VIEW, containers_handle},
     {"/monitor/statistics", READS, RIGHT_VIEW, statistics_handle},
     {"/monitor/container", READS, RIGHT_VIEW, usage_handle},
-    {"/monitor/service", READS, RIGHT_VIEW, history_handle},
+    {"/monitor/service", READS, RIGHT_VIEW, last_hour_handle},
+    {"/monitor/history", READS, RIGHT_VIEW, history_handle},
     {"/files/read", READS, RIGHT_RUN, read_handle},
     {"/files/browse", READS, RIGHT_RUN, browse_handle},
     {"/files/download", READS, RIGHT_RUN, download_handle},
@@ -237,7 +223,8 @@ static bool route_allows(struct agent_api *a, const struct agent_route *route, c
     if (route->right == RIGHT_RUN && http_query_get(request->query, "path", path, sizeof path) == 0)
         return files_allow(&a->options, request, path, file_access_of(route));
     bool own_api = route->handle == metrics_handle || route->handle == archive_handle ||
-                   route->handle == upload_handle || route->handle == mount_accept_handle;
+                   route->handle == upload_handle || route->handle == mount_accept_handle ||
+ route->handle == history_handle;
     return permits_allow(a->options.permits, request, (struct permit_need){.right = route->right, .own_api = own_api});
 }
 
@@ -280,8 +267,10 @@ struct agent_api *agent_api_open(const struct agent_api_options *options) {
     a->options = *options;
     slot_pool_init(&a->lines, options->lines_max);
     a->listings = listings_new(options->loop, options->store, engine_tasks(options->engine), &options->scope->groups);
-    a->use = a->listings ? service_use_open(&a->options) : NULL;
-    if (!a->use) {
+    const struct round_sources sources = {engine_tasks(options->engine), options->volumes, options->fabric,
+                                          &options->scope->groups};
+    a->history = a->listings ? history_open(options->loop, options->store->work_fd, &sources) : NULL;
+    if (!a->history) {
         if (a->listings) listings_free(a->listings);
         free(a);
         return NULL;
@@ -294,7 +283,7 @@ void agent_api_close(struct agent_api *a) {
     CHECK(!a->closing);
     a->closing = true;
     listings_close(a->listings);
-    service_use_close(a->use);
+    history_close(a->history);
     pace_close(a->executor_pace);
     prune_close(a);
 }
@@ -303,6 +292,6 @@ void agent_api_free(struct agent_api *a) {
     if (!a) return;
     CHECK(a->closing);
     listings_free(a->listings);
-    service_use_free(a->use);
+    history_free(a->history);
     free(a);
 }

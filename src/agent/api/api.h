@@ -7,7 +7,8 @@
  *   listings  writes the answers that list containers (inventory.h) on another thread
  *   files     the files of sandboxes, and when their output arrived (times.h)
  *   prune     PRUNE_IMAGES
- *   metrics   figures for Prometheus, and under the keys of Mesos; service_use.h measures those of services
+ *   metrics   figures for Prometheus, and under the keys of Mesos
+ *   usage_history  queries of agent/history
  *
  * The caller owns the server, because it must hold the address before any other part opens. */
 #ifndef CONCLAVE_AGENT_API_API_H

@@ -10,7 +10,7 @@
 #include "agent/task/status.h"
 #include "agent/store/store.h"
 #include "agent/store/task_table.h"
-#include "agent/api/task_usage.h"
+#include "agent/host/task_usage.h"
 #include "wire/resources_use.h"
 #include "wire/task_view.h"
 

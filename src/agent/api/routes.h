@@ -6,7 +6,7 @@
 #include "agent/api/api.h"
 #include "agent/api/listings.h"
 #include "agent/api/pace.h"
-#include "agent/api/service_use.h"
+#include "agent/history/history.h"
 #include "agent/task/slot_pool.h"
 #include "net/http_guard.h"
 #include "net/operator/call.h"
@@ -14,7 +14,7 @@
 struct agent_api {
     struct agent_api_options options;
     struct listings *listings;
-    struct service_use *use;
+    struct history *history;
     struct pace *executor_pace;
     struct slot_pool lines;              /* calls that are connected to switchboards */
     struct http_guard_list http_masters; /* See agent_api_masters_set. */
@@ -36,6 +36,10 @@ void prune_close(struct agent_api *a);
 /* executor.c: the first function queues a call, and the second serves it when its rate limit lets it pass. */
 void executor_handle(struct agent_api *a, const struct http_request *request);
 void executor_serve(void *api, const struct http_request *request);
+
+/* usage_history.c */
+void history_handle(struct agent_api *a, const struct http_request *request);
+void last_hour_handle(struct agent_api *a, const struct http_request *request);
 
 /* legacy.c */
 void state_handle(struct agent_api *a, const struct http_request *request);

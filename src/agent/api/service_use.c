@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/api/task_usage.h"
+#include "agent/host/task_usage.h"
 #include "agent/task/status.h"
 #include "base/check.h"
 #include "base/clock.h"

@@ -378,6 +378,10 @@ bool fabric_task_has_all_networks(const struct instance *task) {
     return task->attached && task->attached->copy.all_networks;
 }
 
+bool fabric_task_is_proxy(const struct instance *task) {
+    return task->attached && task->attached->copy.is_proxy;
+}
+
 bool fabric_task_has_guests(const struct instance *task) {
     const struct attached_copy *own = task->attached;
     if (!own || own->copy.attachment->guest) return false;
@@ -419,6 +423,17 @@ void fabric_task_ended(struct instance *task) {
 /* ---- life ---- */
 
 /* Only a draining proxy is in a local route without being among its service's serving copies (networks/draft.c). */
+void fabric_sites_visit(const struct fabric *f, void (*visit)(void *ctx, const char *service, const char *role),
+                        void *ctx) {
+    for (size_t i = 0; i < f->topology.network_count; i++) {
+        const struct netview *view = &f->topology.networks[i]->view;
+        for (size_t k = 0; k < view->service_count; k++) {
+            const Conclave__Networks__Service *service = view->services[k]->parsed;
+            if (service->site_name && service->role) visit(ctx, service->site_name, service->role);
+        }
+    }
+}
+
 bool fabric_proxy_drains(const struct fabric *f) {
     const struct held_network *public = topology_network(&f->topology, NETWORK_PUBLIC);
     for (size_t i = 0; public && i < public->view.service_count; i++) {

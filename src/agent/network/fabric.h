@@ -112,6 +112,11 @@ const struct fabric_alarm *fabric_alarms(const struct fabric *f, size_t *ret_cou
 struct fabric_stats fabric_stats(const struct fabric *f);
 /* Whether a port of this host leads to a copy of the cluster's proxy that will stop, and has no successor here. */
 bool fabric_proxy_drains(const struct fabric *f);
+/* Whether the task is a copy of the cluster's own proxy. */
+bool fabric_task_is_proxy(const struct instance *task);
+/* Visits each known service that the proxy has routers for, once for each of its networks. */
+void fabric_sites_visit(const struct fabric *f, void (*visit)(void *ctx, const char *service, const char *role),
+                        void *ctx);
 
 /* Removes the table and the interfaces of a work directory that no agent will use again. Returns false if some stay. */
 bool fabric_sweep(uv_loop_t *loop, int work_fd);

@@ -173,10 +173,20 @@ static void ping_enable(struct migration *m) {
     if (!has_variable_with_prefix(m->spec, "TRAEFIK_PING")) default_add(m, "TRAEFIK_PING_MANUALROUTING");
 }
 
+/* Traefik serves its metrics on one entry point, so a proxy that already exports them stays as it is. */
+static void metrics_enable(struct migration *m) {
+    if (has_variable_with_prefix(m->spec, METRICS_PREFIX)) return;
+    default_add(m, "TRAEFIK_ENTRYPOINTS_CONCLAVESTATS_ADDRESS");
+    for (size_t i = 0; i < m->example->n_environment; i++)
+        if (text_begins(m->example->environment[i]->key, METRICS_PREFIX))
+            default_add(m, m->example->environment[i]->key);
+}
+
 int migration_apply(struct migration *m) {
     int rc = m->example->proxy && !m->spec->proxy ? file_provider_enable(m) : 0;
     if (rc) return rc;
     ping_enable(m);
+    metrics_enable(m);
     default_add(m, "TRAEFIK_PROVIDERS_PROVIDERSTHROTTLEDURATION");
     if (has_variable_with_prefix(m->spec, "TRAEFIK_ENTRYPOINTS_WEB_"))
         default_add(m, "TRAEFIK_ENTRYPOINTS_WEB_TRANSPORT_RESPONDINGTIMEOUTS_READTIMEOUT");

@@ -6,8 +6,11 @@
 
 #include "cli/client/options.h"
 
-/* `other` explains a name that no service has, or returns false and prints nothing. */
-int why_run(int argc, char **argv, bool (*other)(const struct options *o, const char *name));
+/* `other` explains a name that no service has, or returns false and prints nothing.
+ * `past` handles --at, and returns as the functions of a service client do. */
+struct service_client;
+int why_run(int argc, char **argv, bool (*other)(const struct options *o, const char *name),
+            int (*past)(struct service_client *c, const char *name, const char *when));
 
 /* For the help of several commands. */
 #define OF_THE_FILE "If no service is specified, the command applies to the services in compose.yaml."

@@ -574,14 +574,17 @@ static char *operation_report(struct service_client *c) {
     return status->operation;
 }
 
-int why_run(int argc, char **argv, bool (*other)(const struct options *o, const char *name)) {
+int why_run(int argc, char **argv, bool (*other)(const struct options *o, const char *name),
+            int (*past)(struct service_client *c, const char *name, const char *when)) {
     struct service_client c = {.shows_only = true};
-    const char *machine = NULL;
+    const char *machine = NULL, *when = NULL;
     uint64_t limit = 20, offset = 0;
     const struct flag table[] = {
         OPTION_FLAGS(c.o),
         STACK_FLAG(c, "project-name,p"),
         STACK_ROLE_FLAG(c),
+        {"at", FLAG_STRING, &when, 1, 64, false, "TIME",
+         "explain what was unusual at this time, such as 2h or 2026-12-18T10:30"},
         {"machine", FLAG_STRING, &machine, 1, 255, false, "AGENT",
          "show only the machine with this name, hostname or ID"},
         {"limit", FLAG_U64, &limit, 1, SERVICE_ROWS_MAX, false, "N", "show at most N machines (default: 20)"},
@@ -591,6 +594,9 @@ int why_run(int argc, char **argv, bool (*other)(const struct options *o, const 
     ServiceView *view = NULL;
     int rest, code;
     if (service_client_begin(&c, table, argc, argv, &rest, &code)) return code;
+    if (when && machine)
+        return service_client_end(&c, err_set(&c.err, ERR_INVALID, "--at cannot be combined with --machine"));
+    if (when) return service_client_end(&c, past(&c, argv[rest], when));
     int rc = service_need_of(&c, argv[rest], &view);
     char *operation = rc == 0 || rc == ERR_NOT_FOUND || rc == ERR_INVALID ? operation_report(&c) : NULL;
     if ((rc == ERR_NOT_FOUND || rc == ERR_INVALID) && (other(&c.o, argv[rest]) || framework_why(&c, argv[rest])))

@@ -2,11 +2,13 @@
  * GET /conclave/v1/files/read, browse, download and times: the files of a task, fetched from its agent.
  * GET /conclave/v1/files/tasks: which tasks have files on an agent, likewise.
  * GET /conclave/v1/usage: what a service has used on an agent in the last hour, likewise.
+ * GET /conclave/v1/usage/history: the usage history of an agent, likewise.
  * GET /conclave/v1/stats: what its container uses, likewise.
  * POST /conclave/v1/exec: a call that looks inside its container, likewise.
  *
  * The client names a task or an agent and never an address, so a master asks only its own agents. The agent keeps
  * the path inside the task's sandbox. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -154,6 +156,28 @@ void serve_get_service_usage(struct call *call) {
     (void)buf_append_str(&target, "&service=");
     url_component(call->args->service, &target);
     target_relay(call, s.agent, &target, NULL);
+}
+
+/* The agent reads its files and applies the caller's permissions, so this master only forwards the response. */
+void serve_get_usage_history(struct call *call) {
+    const struct api_args *args = call->args;
+    const struct agent *agent = state_agent_by_id(call->lead->state, args->agent);
+    struct buf target;
+    if (!agent) {
+        call_reply_text(call, 404, "Agent not found: specify its ID in agent=");
+        return;
+    }
+    buf_init(&target, TARGET_BYTES);
+    (void)buf_printf(&target,
+                     "/monitor/history?since_wall_ms=%" PRIu64 "&until_wall_ms=%" PRIu64 "&step_ms=%" PRIu64
+                     "&limit=%" PRIu64 "&service=",
+                     args->since_wall_ms, args->until_wall_ms, args->step_ms, args->limit);
+    url_component(args->service, &target);
+    if (!caller_may(call->caller, RIGHT_VIEW)) {
+        (void)buf_append_str(&target, "&permissions=");
+        url_component(call->caller->rights, &target);
+    }
+    target_relay(call, agent, &target, NULL);
 }
 
 /* The task's status names the container, which is that of its executor if it has a custom one. */

@@ -305,6 +305,7 @@ static void names_add(const struct draft *d, const struct service *service, cons
     to->stack = spec->stack;
     to->has_direct = to->direct = spec->direct;
     to->has_proxy = to->proxy = spec_runs_proxy(spec);
+    if (spec_is_proxied(spec)) to->site_name = service->name;
     if (spec->stack_service && host_name_valid(spec->stack_service)) to->names[to->n_names++] = spec->stack_service;
     to->names[to->n_names++] = service->name;
     for (size_t i = 0; i < spec->n_aliases; i++)

@@ -7,6 +7,8 @@
 
 #include "services/spec/proxy_labels.h"
 
+#define ENTRY_POINT_METRICS "conclavestats" /* Only the agent can reach it, so it is not for routers. */
+
 const struct service *state_cluster_proxy(const struct state *state) {
     const struct service *polling = NULL;
     for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
@@ -50,7 +52,7 @@ void proxy_profile_read(const Conclave__Services__Spec *spec, struct proxy_profi
         char name[PROFILE_NAME_BYTES];
         const char *setting = variable_split(pair->key, "TRAEFIK_ENTRYPOINTS_", name);
         ret->has_v2_default |= !strcasecmp(pair->key, "TRAEFIK_CORE_DEFAULTRULESYNTAX") && !strcmp(pair->value, "v2");
-        if (setting) entry_point_read(ret, name, setting, pair->value);
+        if (setting && strcmp(name, ENTRY_POINT_METRICS) != 0) entry_point_read(ret, name, setting, pair->value);
         if (variable_split(pair->key, "TRAEFIK_CERTIFICATESRESOLVERS_", name) && !profile_has_resolver(ret, name) &&
             ret->resolver_count < PROFILE_ITEMS_MAX)
             memcpy(ret->resolvers[ret->resolver_count++], name, strlen(name) + 1);

@@ -1,0 +1,1 @@
+conclave_directory(conclave_agent_history LIBS conclave_agent_engine)
