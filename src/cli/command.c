@@ -24,6 +24,7 @@
 #include "cli/service/commands.h"
 #include "cli/slurm_commands/commands.h"
 #include "cli/slurm_step/slurmstepd.h"
+#include "cli/stats/why_at.h"
 #include "cli/term/usage.h"
 #include "wire/host_step/runner.h"
 #include "scheduler/backups/state_worker.h"
@@ -36,7 +37,7 @@
 CLI_COMMAND("why", NULL, why_main, "SERVICE", .help = "explain why a service is failing or cannot be scheduled",
             .about = "Specify a framework name or ID instead of SERVICE to see why the framework is or is not "
                      "receiving offers.\nSpecify a batch number or name to see why its tasks are waiting.",
-            .like = "describe explain", .examples = "conclave why web\n");
+            .like = "describe explain", .examples = "conclave why web\nconclave why web --at 2h\n");
 CLI_COMMAND(
     "compose", NULL, compose_main, "[COMMAND [ARG...]]", .help = "manage a stack with Docker Compose's commands",
     .about = "Uses Docker Compose's syntax and defaults, and exits with 1 on any error. These flags precede COMMAND.",
@@ -59,7 +60,7 @@ CLI_COMMAND(RELAY_COMMAND, NULL, relay_main, .help = NULL); /* for agents only *
 CLI_COMMAND("shim", NULL, shim_main, .help = NULL);         /* for agents only, which start one for each task */
 
 int why_main(int argc, char **argv) {
-    return why_run(argc, argv, batch_explain);
+    return why_run(argc, argv, batch_explain, why_at);
 }
 
 int complete_main(int argc, char **argv) {
@@ -98,7 +99,7 @@ static const struct {
     {"Resource sharing", "role reservation framework"},
     {"Access control", "user logout context audit cert"},
     {"Backup and recovery", "backup snapshot recover"},
-    {"Troubleshooting", "doctor events bundle log state hash"},
+    {"Troubleshooting", "doctor stats events bundle log state hash"},
 };
 
 #define GROUP_COUNT (sizeof groups / sizeof groups[0])

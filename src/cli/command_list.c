@@ -21,7 +21,7 @@ static const char order[] =
     "image push ls rm prune df; volume ls show snapshot history restore move verify repair choose abandon save load "
     "give rm; "
     "reservation ls add release; status; doctor; bundle; upgrade apply check convert; import mesos; events; incidents; "
-    "task ls show logs stats exec attach history; agent ls demand release-brake; "
+    "stats; task ls show logs stats exec attach history; agent ls demand release-brake; "
     "agent drain undrain forget gone revoke; host remove; task kill; framework teardown; agent; "
     "maintenance roll ls add cancel down up; framework ls; role ls show set reset; init; join; "
     "join-token create ls revoke; clone reset adopt; stop-tasks; master; "

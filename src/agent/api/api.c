@@ -224,7 +224,7 @@ static bool route_allows(struct agent_api *a, const struct agent_route *route, c
         return files_allow(&a->options, request, path, file_access_of(route));
     bool own_api = route->handle == metrics_handle || route->handle == archive_handle ||
                    route->handle == upload_handle || route->handle == mount_accept_handle ||
- route->handle == history_handle;
+                   route->handle == history_handle;
     return permits_allow(a->options.permits, request, (struct permit_need){.right = route->right, .own_api = own_api});
 }
 

@@ -51,11 +51,11 @@ static void round_work(uv_work_t *work) {
     struct history *h = work->data;
     const struct disk_room disk = disk_room_of(h->work_fd);
     struct buf records;
+    struct err err = {0};
     buf_init(&records, RECORDS_MAX);
     round_measure(h->round, h->before, h->work_fd, &disk, h->start_s, &records);
     h->failure = (struct err){0};
-    if (records.len && history_store_add(h->store, h->start_s, &records, &disk, &h->omitted, &h->failure) == 0)
-        h->failure.code = 0;
+    if (records.len && history_store_add(h->store, h->start_s, &records, &disk, &h->omitted, &err)) h->failure = err;
     buf_done(&records);
 }
 

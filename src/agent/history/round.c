@@ -13,6 +13,7 @@
 #include "wire/overlay/netview.h"
 
 #define ARENA_BYTES        (256u << 20)
+#define NEW_TASK_MS        (UINT64_C(3) * USAGE_INTERVAL_MS)
 #define SERVICE_NAME_BYTES 64 /* A service's name is a DNS label. */
 
 /* ---- on the event loop ---- */
@@ -213,7 +214,8 @@ void round_measure(struct round *round, struct round *before, int work_fd, const
     for (struct round_task *t = round->tasks; t < round->tasks + round->task_count; t++) {
         bool is_restarted;
         struct round_task *last = task_before(before, t, &is_restarted);
-        const bool is_new = is_restarted || (!last && !t->is_adopted && t->up_ms + interval.length_ms >= round->mono_ms);
+        const bool is_young = !t->is_adopted && t->up_ms + NEW_TASK_MS >= round->mono_ms;
+        const bool is_new = is_restarted || (!last && is_young);
         if (last)
             t->shim = last->shim;
         else

@@ -9,6 +9,7 @@
 #include "services/spec/authority.h"
 #include "wire/overlay/proxy_file.h"
 
+#define METRICS_PREFIX     "TRAEFIK_METRICS_PROMETHEUS"
 #define HTTP_PROVIDER      "TRAEFIK_PROVIDERS_HTTP"
 #define DIRECTORY_VARIABLE "TRAEFIK_PROVIDERS_FILE_DIRECTORY"
 #define PING_ENTRY_POINT   "TRAEFIK_ENTRYPOINTS_CONCLAVE_ADDRESS"

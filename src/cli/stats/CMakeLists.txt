@@ -1,0 +1,1 @@
+conclave_directory(conclave_cli_stats LIBS conclave_cli_service)
