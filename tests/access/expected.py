@@ -87,6 +87,7 @@ own-file     200 GET    files/download?task=victim-task&path=stdout&framework=$f
 own-file     200 GET    files/tasks?framework=$framework&agent=$agent&prefix=vic
 own-inside   200 GET    files/times?task=victim-task&path=stdout,files/times?task=victim-task&path=stdout&framework=$framework&agent=$agent
 own-figures  200 GET    usage?service=victim-web&framework=$framework&agent=$agent
+principal    200 GET    usage/history?agent=$agent&since_wall_ms=1&until_wall_ms=2&step_ms=10000
 owner        200 PUT    services/victim-web?dry_run=1 {"command": "true", "user": "$user"}
 owner        200 PUT    services?dry_run=1 {"services": {"victim-web": {"command": "true", "user": "$user"}}}
 owner        200 DELETE services/victim-web?dry_run=1
@@ -218,6 +219,7 @@ principal    501 POST   /api/v1/resource_provider
 view         200 GET    /flags,/metrics/snapshot
 view-work    200 GET    /metrics,/state,/slave(1)/state,/containers,/monitor/statistics
 view         200 GET    /monitor/container,/monitor/service?service=victim-web&framework_id=$framework
+view         200 GET    /monitor/history?since_wall_ms=1&until_wall_ms=2&step_ms=10000
 inside       200 GET    /files/times?path=$sandbox/stdout
 owner        200 GET    /files/tasks?path=/frameworks/$framework&prefix=vic
 owner        200 GET    /files/read?offset=0&path=$sandbox/stdout,/files/browse?path=$sandbox,/files/download?path=$sandbox/stdout

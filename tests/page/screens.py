@@ -423,8 +423,8 @@ class Screens:
         self.cluster.put("holder", spec(held, 2))
         self.tab.go("service?id=holder&tab=usage")
         expect(self.page.locator(".chart", has_text="Memory").locator(".legend")).to_have_text(re.compile(r"^[6-9]\d(\.\d)? MiB used$"))
-        expect(self.page.locator(".chart", has_text="Failures").locator(".legend b")).to_have_text("2")
-        expect(self.page.get_by_role("img", name=re.compile("over time"))).to_have_count(4)
+        expect(self.page.get_by_role("img", name="Memory over time").locator(".mark.failure")).to_have_count(2)
+        expect(self.page.get_by_role("img", name="Memory over time").locator(".mark.deployment")).to_have_count(1)
         self._accessible()
         self.cluster.change("DELETE", "services/holder", {})
 

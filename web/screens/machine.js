@@ -6,6 +6,7 @@ import { html } from '../lib/html.js';
 import { Card, Empty, Facts, Loaded, Notice, Title } from '../parts/basics.js';
 import { EventCard } from '../parts/events.js';
 import { SurvivalCard } from '../parts/survival.js';
+import { Usage } from '../parts/usage.js';
 import { VolumeCard } from '../parts/volumes.js';
 import { Load, MachineButton, machineState, machineTone } from './machines.js';
 import { TaskTable } from './tasks.js';
@@ -33,6 +34,7 @@ const About = ({ machine }) => html`
       Attributes: Object.entries(machine.attributes).map((pair) => pair.join('=')).join(', '),
     }} />
   <//>
+  <${Usage} agent=${machine} />
   <${VolumeCard} query=${{ machine: machine.id }} />
   <${Card} title="Tasks">
     <${TaskTable} measured query=${{ agent: machine.id, live: 1 }}
