@@ -8,3 +8,6 @@ conclave_fuzzer(fuzz_runtime_exec SOURCES fuzz_runtime_exec.c LIBS conclave_agen
 conclave_fuzzer(fuzz_proc_lines SOURCES fuzz_proc_lines.c LIBS conclave_agent_shortages)
 conclave_fuzzer(fuzz_gpus SOURCES fuzz_gpus.c LIBS conclave_agent_task)
 conclave_fuzzer(fuzz_tcp_listeners SOURCES fuzz_tcp_listeners.c LIBS conclave_agent_task)
+conclave_fuzzer(fuzz_usage_history SOURCES fuzz_usage_history.c LIBS conclave_agent_history)
+target_include_directories(fuzz_usage_history PRIVATE ../lib)
+conclave_fuzzer(fuzz_router_counters SOURCES fuzz_router_counters.c LIBS conclave_agent_history)

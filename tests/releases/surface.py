@@ -234,7 +234,7 @@ class Probes:
                 self.route_add("master", "POST", target, "{}")
             self.route_add("master", "GET", "usage/history?agent=AGENT&since_wall_ms=1&until_wall_ms=2&step_ms=10000")
             self.route_add("agent", "GET", "/monitor/history?since_wall_ms=1&until_wall_ms=2&step_ms=10000")
-            self.commands_add("stats --since 2020-01-01 --until 2020-01-02", "")
+            self.commands_add("stats nothing", "why nothing --at 1m")
             for target in "operations", "operations/1":
                 self.route_add("master", "GET", target)
             for target in "operations/1/pause", "operations/1/resume", "operations/1/cancel", "hosts/a1/remove?dry_run=1":

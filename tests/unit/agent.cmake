@@ -22,3 +22,5 @@ conclave_test(test_replica_stuck_io SOURCES test_replica_stuck_io.c LIBS conclav
 conclave_test(test_volume_background SOURCES test_volume_background.c LIBS conclave_agent_volumes)
 target_link_options(test_volume_background PRIVATE "LINKER:--wrap=clock_mono_us,--wrap=clock_mono_ms,--wrap=disk_walk_run")
 conclave_test(test_runtime_exec SOURCES test_runtime_exec.c LIBS conclave_agent_shim)
+conclave_test(test_usage_history SOURCES test_usage_history.c LIBS conclave_agent_history)
+target_include_directories(test_usage_history PRIVATE ../lib)
