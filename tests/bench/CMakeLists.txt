@@ -28,3 +28,8 @@ endforeach()
 
 add_executable(read_load read_load.c)
 target_link_libraries(read_load PRIVATE conclave_base)
+
+# measures the size of the usage history, and a query; run by tests/campaigns/usage_history.py
+add_executable(history_bench history_bench.c)
+target_include_directories(history_bench PRIVATE ../lib)
+target_link_libraries(history_bench PRIVATE conclave_agent_history)

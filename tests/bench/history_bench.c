@@ -19,7 +19,10 @@ static void round_make(struct buf *round, uint64_t start_s, uint64_t intervals, 
         [USAGE_REQUESTS] = 500,    [USAGE_ERRORS] = 2,           [USAGE_REQUEST_TIME] = 20000,
         [USAGE_OVER_5_MS] = 300,   [USAGE_OVER_25_MS] = 100,     [USAGE_OVER_100_MS] = 10};
     char name[32];
-    round_begin(round, start_s);
+    buf_clear(round);
+    const struct history_sample machine = {.start_s = start_s,
+                                           .totals = {[USAGE_MEASURED] = intervals * USAGE_INTERVAL_MS}};
+    history_record_append(round, &(struct series_key){SERIES_MACHINE, "", ""}, HISTORY_INTERVAL_S, &machine, 1);
     for (unsigned i = 0; i < services; i++) {
         struct history_sample sample = {.start_s = start_s};
         for (size_t m = 0; m < USAGE_METRICS; m++)
@@ -32,7 +35,7 @@ static void round_make(struct buf *round, uint64_t start_s, uint64_t intervals, 
 
 int main(int argc, char **argv) {
     const struct disk_room disk = {.bytes = UINT64_C(50) << 30, .total_bytes = UINT64_C(100) << 30};
-    const uint64_t end_s = HISTORY_EPOCH_S + HOURS * HISTORY_HOUR_S;
+    const uint64_t end_s = clock_wall_ms() / 1000 / HISTORY_HOUR_S * HISTORY_HOUR_S;
     const struct history_query query = {.since_s = end_s - UINT64_C(168) * HISTORY_HOUR_S,
                                         .step_s = 1800,
                                         .steps = 336,
@@ -47,7 +50,7 @@ int main(int argc, char **argv) {
     struct history_store *store = history_store_new(open(argv[1], O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     buf_init(&round, 64u << 20);
     arena_init(&arena, 64u << 20);
-    for (uint64_t t = HISTORY_EPOCH_S, intervals; t < end_s; t += intervals * HISTORY_INTERVAL_S) {
+    for (uint64_t t = end_s - HOURS * HISTORY_HOUR_S, intervals; t < end_s; t += intervals * HISTORY_INTERVAL_S) {
         intervals = t < end_s - UINT64_C(2) * HISTORY_HOUR_S ? 6 : 1;
         round_make(&round, t, intervals, services);
         CHECK(history_store_add(store, t, &round, &disk, &omitted, NULL) == 0 && omitted == 0);

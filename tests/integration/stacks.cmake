@@ -75,3 +75,4 @@ add_test(NAME test_differential
 set_tests_properties(test_differential PROPERTIES LABELS integration TIMEOUT 900 SKIP_RETURN_CODE 77
   ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>;PYTHONDONTWRITEBYTECODE=1")
 conclave_pytest(test_compose_lifecycle ../containers/test_compose_lifecycle.py 400)
+conclave_pytest(test_stats test_stats.py 400)

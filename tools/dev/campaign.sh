@@ -10,7 +10,7 @@ product | against | sites) script=$1/main.py ;;
 patch-day) script=patch_day/main.py ;;
 product-mutants) script=product/mutants.py program=conclave_mutant ;;
 snapshots) script=snapshots/consistency.py ;;
-restore-points | replica-losses | backups | log-repair) script=${1//-/_}.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;;
+restore-points | replica-losses | backups | log-repair | usage-history) script=${1//-/_}.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;;
 resends) script=test_every_lost_response.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;; # It takes pytest's options.
 deployment-kills) script=test_deployment_kills.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;;
 spark) script=spark/test_spark.py python=(env PYTHONPATH=tests/lib "${python[@]}") ;;
@@ -24,6 +24,7 @@ if [ "${1:-}" = patch-day ]; then
     bash tools/dev/deps.sh tutorial
     bash tests/clients/install.sh --client=mesos-go
 fi
+[ "${1:-}" != usage-history ] || use_dev_build history_bench
 use_dev_build "$program"
 [ "${1:-}" != convert ] || bash tools/dev/release.sh 5b80e55 >/dev/null # once, before the parts run in their namespaces
 exec bash tools/dev/fixed_path.sh "${python[@]}" "tests/campaigns/$script" "${arguments[@]}"

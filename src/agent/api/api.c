@@ -57,7 +57,7 @@ static void metrics_handle(struct agent_api *a, const struct http_request *reque
     struct buf body;
     buf_init(&body, METRICS_BYTES);
     metrics_write(&a->options, &body);
-    service_totals_write(history_totals(a->history), &body);
+    service_totals_write(recorder_totals(a->recorder), &body);
     http_reply_buffer(request->exchange, PROMETHEUS_CONTENT_TYPE, &body);
 }
 
@@ -269,8 +269,8 @@ struct agent_api *agent_api_open(const struct agent_api_options *options) {
     a->listings = listings_new(options->loop, options->store, engine_tasks(options->engine), &options->scope->groups);
     const struct round_sources sources = {engine_tasks(options->engine), options->volumes, options->fabric,
                                           &options->scope->groups};
-    a->history = a->listings ? history_open(options->loop, options->store->work_fd, &sources) : NULL;
-    if (!a->history) {
+    a->recorder = a->listings ? recorder_open(options->loop, options->store->work_fd, &sources) : NULL;
+    if (!a->recorder) {
         if (a->listings) listings_free(a->listings);
         free(a);
         return NULL;
@@ -283,7 +283,7 @@ void agent_api_close(struct agent_api *a) {
     CHECK(!a->closing);
     a->closing = true;
     listings_close(a->listings);
-    history_close(a->history);
+    recorder_close(a->recorder);
     pace_close(a->executor_pace);
     prune_close(a);
 }
@@ -292,6 +292,6 @@ void agent_api_free(struct agent_api *a) {
     if (!a) return;
     CHECK(a->closing);
     listings_free(a->listings);
-    history_free(a->history);
+    recorder_free(a->recorder);
     free(a);
 }
