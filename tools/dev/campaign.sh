@@ -24,7 +24,6 @@ if [ "${1:-}" = patch-day ]; then
     bash tools/dev/deps.sh tutorial
     bash tests/clients/install.sh --client=mesos-go
 fi
-[ "${1:-}" != usage-history ] || use_dev_build history_bench
 use_dev_build "$program"
 [ "${1:-}" != convert ] || bash tools/dev/release.sh 5b80e55 >/dev/null # once, before the parts run in their namespaces
 exec bash tools/dev/fixed_path.sh "${python[@]}" "tests/campaigns/$script" "${arguments[@]}"

@@ -60,6 +60,7 @@ Fault injection and fuzzing:
   ./dev campaign replica-losses
                               lose two machines in each phase of a replicated volume's life (resumable; see --help)
   ./dev campaign log-repair   damage the logs of stopped masters, and interrupt their repair (resumable; see --help)
+  ./dev campaign usage-history   find five causes of a slow site, and measure the cost of the history (pytest options)
   ./dev campaign backups      interrupt a backup, a prune and a restore at every step (resumable; see --help)
   ./dev campaign snapshots    check snapshots of databases under writes, on ext4 and XFS (resumable; see --help)
   ./dev campaign patch-day    reboot, upgrade and rotate keys under traffic: roll upgrade cert key (see --help)

@@ -57,7 +57,7 @@ static void metrics_handle(struct agent_api *a, const struct http_request *reque
     struct buf body;
     buf_init(&body, METRICS_BYTES);
     metrics_write(&a->options, &body);
-    service_totals_write(recorder_totals(a->recorder), &body);
+    service_totals_write(sampler_totals(a->sampler), &body);
     http_reply_buffer(request->exchange, PROMETHEUS_CONTENT_TYPE, &body);
 }
 
@@ -269,8 +269,8 @@ struct agent_api *agent_api_open(const struct agent_api_options *options) {
     a->listings = listings_new(options->loop, options->store, engine_tasks(options->engine), &options->scope->groups);
     const struct round_sources sources = {engine_tasks(options->engine), options->volumes, options->fabric,
                                           &options->scope->groups};
-    a->recorder = a->listings ? recorder_open(options->loop, options->store->work_fd, &sources) : NULL;
-    if (!a->recorder) {
+    a->sampler = a->listings ? sampler_open(options->loop, options->store->work_fd, &sources) : NULL;
+    if (!a->sampler) {
         if (a->listings) listings_free(a->listings);
         free(a);
         return NULL;
@@ -283,7 +283,7 @@ void agent_api_close(struct agent_api *a) {
     CHECK(!a->closing);
     a->closing = true;
     listings_close(a->listings);
-    recorder_close(a->recorder);
+    sampler_close(a->sampler);
     pace_close(a->executor_pace);
     prune_close(a);
 }
@@ -292,6 +292,6 @@ void agent_api_free(struct agent_api *a) {
     if (!a) return;
     CHECK(a->closing);
     listings_free(a->listings);
-    recorder_free(a->recorder);
+    sampler_free(a->sampler);
     free(a);
 }

@@ -6,7 +6,7 @@
 #include "agent/api/api.h"
 #include "agent/api/listings.h"
 #include "agent/api/pace.h"
-#include "agent/history/recorder.h"
+#include "agent/history/sampler.h"
 #include "agent/task/slot_pool.h"
 #include "net/http_guard.h"
 #include "net/operator/call.h"
@@ -14,7 +14,7 @@
 struct agent_api {
     struct agent_api_options options;
     struct listings *listings;
-    struct recorder *recorder;
+    struct sampler *sampler;
     struct pace *executor_pace;
     struct slot_pool lines;              /* calls that are connected to switchboards */
     struct http_guard_list http_masters; /* See agent_api_masters_set. */

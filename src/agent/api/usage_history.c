@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * GET /monitor/history and /monitor/service: queries of the usage history (agent/history/recorder.h). */
+ * GET /monitor/history and /monitor/service: queries of the usage history (agent/history/sampler.h). */
 #include <stdio.h>
 #include <string.h>
 
@@ -18,7 +18,7 @@ static void on_response(void *exchange, struct buf *response) {
 }
 
 static void query_submit(struct agent_api *a, const struct http_request *request, const struct history_query *query) {
-    if (!recorder_ask(a->recorder, query, on_response, request->exchange))
+    if (!sampler_ask(a->sampler, query, on_response, request->exchange))
         http_reply_text(request->exchange, 503, "Too many usage queries are pending on this agent: try again later");
 }
 
@@ -85,7 +85,7 @@ void last_hour_handle(struct agent_api *a, const struct http_request *request) {
         return;
     }
     /* The master has checked the framework, so a service of any other one has no points. */
-    const char *role = service_totals_role(recorder_totals(a->recorder), framework, query.service);
+    const char *role = service_totals_role(sampler_totals(a->sampler), framework, query.service);
     const uint64_t now_s = clock_wall_ms() / USAGE_INTERVAL_MS * HISTORY_INTERVAL_S;
     if (role) {
         (void)snprintf(query.role, sizeof query.role, "%s", role);
