@@ -141,6 +141,9 @@ def investigate(bed: Sites, name: str) -> str:
 def page_check(bed: Sites, dead: str) -> None:
     with open_tab("--ignore-certificate-errors") as tab:
         tab.page.goto(f"https://{bed.masters[0].host}:5050/")
+        tab.page.get_by_label("API token").fill(bed.cluster.admin)
+        tab.click("Log in")
+        tab.sees("Log out", "button")
 
         def open_usage(name: str) -> None:
             tab.go(f"service?id={name}-web&tab=usage")
@@ -169,7 +172,7 @@ def page_check(bed: Sites, dead: str) -> None:
 
 
 def test_five_causes_of_a_slow_site_are_found():
-    with sites("usage_history", agents=3, users=False) as bed:
+    with sites("usage_history", agents=3) as bed:
         for name in MACHINES:
             site_deploy(bed, name)
             bed.until(f"{name} responds", lambda n=name: visit(bed.agents[0].host, f"{n}.test", "/cgi-bin/page?0")[0] == 200)
