@@ -85,7 +85,8 @@ def snapshot_take(bed: Sites) -> None:
     """The file changes all the time, so the snapshot must copy all of it during the pause."""
     write = "dd if=/dev/urandom of=/data/rows bs=1M count=%d conv=notrunc"
     bed.shell("paused-web", write % 900, timeout=300)
-    writer = bed.spawn("exec", "paused-web", "--", "sh", "-c", f"until [ -e /tmp/end ]; do {write % 1}; sleep 0.1; done")
+    loop = f"until [ -e /tmp/end ]; do {write % 1}; sleep 0.1; done"
+    writer = bed.spawn("exec", "paused-web", "--", "sh", "-c", loop)
     bed.cli("volume", "snapshot", "paused_data", "--max-pause", "2m", timeout=300)
     bed.shell("paused-web", "touch /tmp/end")
     writer.wait(60)
@@ -175,7 +176,7 @@ def test_five_causes_of_a_slow_site_are_found():
     with sites("usage_history", agents=3) as bed:
         for name in MACHINES:
             site_deploy(bed, name)
-            bed.until(f"{name} responds", lambda n=name: visit(bed.agents[0].host, f"{n}.test", "/cgi-bin/page?0")[0] == 200)
+            bed.until(name, lambda n=name: visit(bed.agents[0].host, f"{n}.test", "/cgi-bin/page?0")[0] == 200)
         dead = bed.copies("orphaned-web")[0]["host"]
         responses = causes_plant(bed)
         everything_restart(bed)
@@ -225,11 +226,11 @@ def test_the_cost_of_a_week():
         week = bed.json("stats", "storefront-7", "--since", "7d")
         figures["command_s"] = time.monotonic() - begun
         figures["state_thread_s"] = threads_cpu_s(master)[master] - before
-        assert all(week["figures"]["cpus"]["values"][1:-1])
+        assert all(week["figures"]["cpus_used"]["values"][1:-1])
 
         service = {"command": "exec sleep 3600", "deploy": {"resources": {"reservations": {"cpus": "0.01"}}}}
         bed.api("PUT", "services", {"services": {f"s{i}": service for i in range(count)}}, status=200)
-        bed.until("a sample of each", lambda: len(bed.json("stats", "--since", "1m", "--limit", 9999)["consumers"]) > count)
+        bed.until("all samples", lambda: len(bed.json("stats", "--since", "1m", "--limit", 9999)["consumers"]) > count)
         time.sleep(20)
         before_all = threads_cpu_s(agent.pid)
         time.sleep(60)

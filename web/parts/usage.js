@@ -56,7 +56,7 @@ const CHARTS = {
     lines: { p95: latencyP95, mean: ratio('request_seconds', 'requests') } },
   Requests: { needs: ['requests'], format: (n) => `${number(n)}/s`, look: 'failures',
     lines: { all: ratio('requests'), 'errors (5xx)': ratio('errors') } },
-  CPU: { needs: ['copies', 'cpus'], format: percentage, lines: { 'of one CPU': ratio('cpus') } },
+  CPU: { needs: ['copies', 'cpus_used'], format: percentage, lines: { 'of one CPU': ratio('cpus_used') } },
   'Held back': { needs: ['throttled_copies', 'paused_copies'], format: percentage, top: 1,
     lines: { 'by the CPU limit': ratio('throttled_copies', 'copies'), paused: ratio('paused_copies', 'copies') } },
   Pressure: { needs: ['cpu_pressure', 'io_pressure'], format: percentage, top: 1,
@@ -114,7 +114,7 @@ async function reportRead({ service, agent }) {
   const machines = await machinesRead(agents, range, service ? { service: service.name } : { limit: 1 });
   const whole = { since: range.since, step: range.step * range.steps, steps: 1 };
   /** @type {(machine: Machine) => number} */
-  const load = (machine) => sum([machine], range.steps, isOf()).reduce((all, one) => all + (one.cpus ?? 0), 0);
+  const load = (machine) => sum([machine], range.steps, isOf()).reduce((all, one) => all + (one.cpus_used ?? 0), 0);
   const busiest = machines
     .filter((one) => (service ? sum([one], range.steps, isOf(service)).some(({ copies }) => copies) : one.history))
     .sort((a, b) => load(b) - load(a)).slice(0, HOSTS_SHOWN);
@@ -130,19 +130,19 @@ function Consumers({ host }) {
   const rows = (host.history?.series ?? [])
     .map((series) => ({ series, totals: sum([host], 1, (one) => one === series)[0] ?? {} }))
     .filter(({ totals }) => totals.copies)
-    .sort((a, b) => (b.totals.cpus ?? 0) - (a.totals.cpus ?? 0));
+    .sort((a, b) => (b.totals.cpus_used ?? 0) - (a.totals.cpus_used ?? 0));
   /** @typedef {typeof rows[0]} Row */
   /** @type {Record<string, (row: Row) => unknown>} */
   const columns = {
     Name: ({ series: { name, role } }) => (name ? html`<a class="name" href=${serviceLink(name, 'usage')}>${name}</a>`
       : role ? `Batches and tasks of role ${role}` : 'Other roles'),
-    CPU: ({ totals }) => percentage(ratio('cpus')(totals)),
+    CPU: ({ totals }) => percentage(ratio('cpus_used')(totals)),
     Memory: ({ totals }) => size(ratio('memory_bytes')(totals)),
     'Disk writes': ({ totals }) => throughput(ratio('disk_written_bytes')(totals)),
   };
   const aside = html`
     <span class="dim">
-      CPUs ${percentage(ratio('cpus', 'cpus_total')(machine) || 0)} busy, memory${' '}
+      CPUs ${percentage(ratio('cpus_used', 'cpus_total')(machine) || 0)} busy, memory${' '}
       ${percentage(ratio('memory_bytes', 'memory_total_bytes')(machine) || 0)} full
     </span>`;
   return html`

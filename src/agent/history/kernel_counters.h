@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Reads the kernel's counters of the machine and of network namespaces, in the units of wire/usage_metrics.h. */
+ * Reads the kernel's counters of the machine and of network namespaces, in the units of wire/resources/usage_metrics.h. */
 #ifndef CONCLAVE_AGENT_HISTORY_KERNEL_COUNTERS_H
 #define CONCLAVE_AGENT_HISTORY_KERNEL_COUNTERS_H
 
@@ -7,7 +7,7 @@
 
 #include "agent/common/disk_room.h"
 #include "base/host_use.h"
-#include "wire/usage_metrics.h"
+#include "wire/resources/usage_metrics.h"
 
 struct reading { /* Each metric uses one of the two arrays. */
     uint64_t counters[USAGE_METRICS];

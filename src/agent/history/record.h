@@ -7,7 +7,7 @@
 #include <stdbool.h>
 
 #include "base/buf.h"
-#include "wire/usage_metrics.h"
+#include "wire/resources/usage_metrics.h"
 
 #define HISTORY_INTERVAL_S (USAGE_INTERVAL_MS / 1000)
 #define HISTORY_HOUR_S     3600

@@ -5,7 +5,7 @@
 #define CONCLAVE_CLI_STATS_USAGE_H
 
 #include "cli/service/client.h"
-#include "wire/usage_metrics.h"
+#include "wire/resources/usage_metrics.h"
 
 typedef Conclave__Admin__Agent AgentRow;
 

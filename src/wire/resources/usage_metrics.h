@@ -3,15 +3,15 @@
  *
  * Every stored value is a total over an interval: a gauge is stored as its integral, such as KiB times seconds. Copies,
  * intervals and machines therefore all combine by addition, and a mean is a total divided by the measured time. */
-#ifndef CONCLAVE_WIRE_USAGE_METRICS_H
-#define CONCLAVE_WIRE_USAGE_METRICS_H
+#ifndef CONCLAVE_WIRE_RESOURCES_USAGE_METRICS_H
+#define CONCLAVE_WIRE_RESOURCES_USAGE_METRICS_H
 
 #define USAGE_INTERVAL_MS 10000 /* between two samples */
 #define USAGE_STEPS_MAX   1000  /* in one response */
 
 /* X(ID, name in the API, factor from the stored unit to the API's). The position is stored, so only append. */
 #define USAGE_METRIC_LIST(X)                                                                                           \
-    X(CPU, "cpus", 0.001)                                                                                              \
+    X(CPU, "cpus_used", 0.001)                                                                                         \
     X(MEMORY, "memory_bytes", 1024)                                                                                    \
     X(COPIES, "copies", 0.001)                                                                                         \
     X(DISK_READ, "disk_read_bytes", 1024)                                                                              \
