@@ -27,7 +27,8 @@ const char *usage_text(struct service_client *c, const char *fmt, ...) {
     va_start(arguments, fmt);
     (void)vsnprintf(text, sizeof text, fmt, arguments);
     va_end(arguments);
-    return memcpy(usage_alloc(c, strlen(text) + 1, 1), text, strlen(text));
+    const size_t size = strlen(text) + 1;
+    return memcpy(usage_alloc(c, size, 1), text, size);
 }
 
 /* ---- fetching ---- */
@@ -89,6 +90,7 @@ int usage_fetch(struct service_client *c, const struct usage_request *request, s
     size_t count = 0;
     const int rc = request->agent ? 0 : service_get(c, API(list_agents, &agents));
     if (rc) return rc;
+    CHECK(agents || request->agent);
     *ret = (struct usage){.range = request->range, .machine_count = agents ? agents->n_agents : 1};
     ret->machines = usage_alloc(c, ret->machine_count, sizeof *ret->machines);
     (void)client_leader_first(&c->o);
