@@ -52,7 +52,7 @@ async function pointMarks({ service, machines }) {
 }
 
 /**
- * A machine that does not answer cannot say whether it ran the service, so its failure always counts.
+ * A machine that does not answer cannot say whether it ran the service, so its failure is always shown.
  * @type {(subject: Subject) => Promise<Mark[]>}
  */
 async function incidentMarks({ service, machines, range }) {
@@ -61,10 +61,11 @@ async function incidentMarks({ service, machines, range }) {
   return incidents.flatMap(({ id, summary, begun_wall_ms: begun, duration_ms: length, timeline = [] }) => {
     const failed = machines.filter(({ agent }) =>
       timeline.some((entry) => entry.kind === 'machine' && entry.machine === agent.hostname));
-    const hidesData = failed.some(({ history }) => !history);
-    const concerns = hidesData || failed.some(({ history }) => history?.series.some(isOf(service))) ||
+    const isSilent = failed.some(({ history }) => !history);
+    const concerns = failed.some(({ history }) => !service || history?.series.some(isOf(service))) ||
       timeline.some((entry) => ['service', 'job'].includes(entry.kind) && entry.name === service?.name);
-    return concerns ? [{ kind: 'incident', begun, ended: begun + length, text: summary, hidesData, incident: id }] : [];
+    const mark = { kind: 'incident', begun, ended: begun + length, text: summary, incident: id };
+    return concerns || isSilent ? [{ ...mark, hidesData: concerns && isSilent }] : [];
   });
 }
 

@@ -425,12 +425,10 @@ void fabric_task_ended(struct instance *task) {
 /* Only a draining proxy is in a local route without being among its service's serving copies (networks/draft.c). */
 void fabric_sites_visit(const struct fabric *f, void (*visit)(void *ctx, const char *service, const char *role),
                         void *ctx) {
-    for (size_t i = 0; i < f->topology.network_count; i++) {
-        const struct netview *view = &f->topology.networks[i]->view;
-        for (size_t k = 0; k < view->service_count; k++) {
-            const Conclave__Networks__Service *service = view->services[k]->parsed;
-            if (service->site_name && service->role) visit(ctx, service->site_name, service->role);
-        }
+    const struct held_network *public = topology_network(&f->topology, NETWORK_PUBLIC);
+    for (size_t i = 0; public && i < public->view.service_count; i++) {
+        const Conclave__Networks__Service *service = public->view.services[i]->parsed;
+        if (service->site_name && service->role) visit(ctx, service->site_name, service->role);
     }
 }
 

@@ -114,7 +114,7 @@ struct fabric_stats fabric_stats(const struct fabric *f);
 bool fabric_proxy_drains(const struct fabric *f);
 /* Whether the task is a copy of the cluster's own proxy. */
 bool fabric_task_is_proxy(const struct instance *task);
-/* Visits each known service that the proxy has routers for, once for each of its networks. */
+/* Visits each service that the proxy has routers for. */
 void fabric_sites_visit(const struct fabric *f, void (*visit)(void *ctx, const char *service, const char *role),
                         void *ctx);
 

@@ -109,7 +109,13 @@ static char symbol_of(const struct mark *mark) {
     return symbols[mark->kind];
 }
 
-/* A chart starts at 0, so its heights are in proportion. A step that lacks a machine never shows as 0. */
+/* Whether no copy was measured in a step that lacks a machine. Such a step must not show as 0. */
+static bool is_unknown(const struct stats_report *report, size_t step) {
+    const enum usage_metric presence = report->subject.service ? USAGE_COPIES : USAGE_MEASURED;
+    return series_total(&report->series, presence, step, step + 1) == 0 && step_mark(report, step, true);
+}
+
+/* A chart starts at 0, so its heights are in proportion. */
 static void chart_print(const struct stats_report *report, const struct figure *figure) {
     static const char *const blocks[LEVELS] = {"▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"};
     static const char *const letters[LEVELS] = {"_", ".", ":", "-", "=", "+", "*", "#"};
@@ -123,7 +129,7 @@ static void chart_print(const struct stats_report *report, const struct figure *
            figure_text(figure, peak, peak_text));
     for (size_t step = 0; series->steps <= CHART_STEPS_MAX && step < series->steps; step++) {
         const double value = figure_value(figure, series, step, step + 1);
-        if (!(value > 0) && step_mark(report, step, true))
+        if (!(value > 0) && is_unknown(report, step))
             putchar(GAP_SYMBOL);
         else
             printf("%s", value >= 0 ? levels[(size_t)(value / top * (LEVELS - 1) + 0.5)] : " ");
@@ -151,6 +157,17 @@ static void marks_print(const struct stats_report *report) {
         print_plain(mark->text);
         printf("\n");
     }
+}
+
+/* A service whose only machine is down has no figures that could point to a time. */
+static void incident_command_print(const struct stats_report *report) {
+    const struct mark *last = NULL;
+    char time[32];
+    for (const struct mark *m = report->timeline.marks; m < report->timeline.marks + report->timeline.count; m++)
+        if (m->kind == MARK_INCIDENT && !m->is_unconfirmed) last = m;
+    if (last)
+        printf("\nTo explain the last incident, run:\n  conclave why %s --at %s\n", report->subject.service,
+               second_text(last->begun_ms, time));
 }
 
 /* Points to the step with the most errors or the highest latency, or else with the most CPU time. */
@@ -205,7 +222,11 @@ void stats_print(struct service_client *c, const struct stats_report *report) {
     if (report->consumers.count > report->limit)
         printf("%zu more are not listed; use --limit to see them.\n", report->consumers.count - report->limit);
     timeline_print_missing(&report->timeline);
-    if (!report->subject.service || series_is_empty(&report->series)) return;
+    if (!report->subject.service) return;
+    if (series_is_empty(&report->series)) {
+        incident_command_print(report);
+        return;
+    }
     if (report->subject.view && report->subject.view->services[0]->n_urls && !report->series.totals[USAGE_REQUESTS])
         printf("\nThe proxy has reported no requests. One from version 0.5.0 or earlier needs conclave proxy up "
                "--update.\n");
@@ -287,7 +308,7 @@ void stats_print_json(const struct stats_report *report) {
         member_array(&w, "values");
         for (size_t step = 0; step < series->steps; step++) {
             const double value = figure_value(figure, series, step, step + 1);
-            value_write(&w, value == 0 && step_mark(report, step, true) ? NAN : value);
+            value_write(&w, value == 0 && is_unknown(report, step) ? NAN : value);
         }
         json_end_array(&w);
         json_end_object(&w);

@@ -103,7 +103,7 @@ static void restore_points_add(const struct reader *r) {
     }
 }
 
-/* A machine that does not answer cannot say whether it ran the service, so its failure always counts. */
+/* A machine that does not answer cannot say whether it ran the service. That only sets mark->hides_data. */
 static bool entry_concerns(const struct reader *r, const Conclave__IncidentApi__Entry *entry, struct mark *mark) {
     bool concerns = r->subject->service && (!strcmp(entry->kind, "service") || !strcmp(entry->kind, "job")) &&
                     strcmp(entry->name, r->subject->service) == 0;
@@ -113,7 +113,7 @@ static bool entry_concerns(const struct reader *r, const Conclave__IncidentApi__
         if (strcmp(machine->agent->hostname, entry->machine) != 0) continue;
         r->has_failed[i] = true;
         mark->hides_data |= !machine->history;
-        concerns |= r->is_involved[i] || !machine->history;
+        concerns |= r->is_involved[i] || !r->subject->service;
     }
     return concerns;
 }
@@ -130,7 +130,9 @@ static void incidents_add(const struct reader *r) {
         bool concerns = !r->subject->service && !r->subject->machine;
         for (size_t k = 0; k < incident->n_timeline; k++)
             concerns |= entry_concerns(r, incident->timeline[k], &mark);
-        if (!concerns) continue;
+        if (!concerns && !mark.hides_data) continue;
+        mark.is_unconfirmed = !concerns;
+        mark.hides_data &= concerns;
         mark.text = usage_text(r->c, "incident %" PRIu64 ": %s", incident->id, incident->summary);
         mark_add(r, mark);
     }

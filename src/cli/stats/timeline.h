@@ -13,8 +13,9 @@ struct mark {
     enum mark_kind kind;
     uint64_t begun_ms, ended_ms;
     const char *text;
-    bool is_release; /* a deployment of another version */
-    bool hides_data; /* The usage of a machine is missing for this time. */
+    bool is_release;     /* a deployment of another version */
+    bool is_unconfirmed; /* an incident of a machine that may not have run the service */
+    bool hides_data;     /* The usage of a machine is missing for this time. */
 };
 
 struct timeline {

@@ -72,7 +72,7 @@ static void cause_add(struct inquiry *q, const char *kind, const char *text) {
 
 static void failures_find(struct inquiry *q) {
     for (const struct mark *m = q->timeline.marks; m < q->timeline.marks + q->timeline.count; m++) {
-        if (!mark_overlaps(m, q->since_ms, q->until_ms)) continue;
+        if (!mark_overlaps(m, q->since_ms, q->until_ms) || m->is_unconfirmed) continue;
         if (m->kind == MARK_INCIDENT) cause_add(q, "incident", usage_text(q->c, "This was during %s", m->text));
         if (m->kind == MARK_GAP)
             cause_add(q, "gap", usage_text(q->c, "A machine of the service was down: %s", m->text));
@@ -83,12 +83,12 @@ static void failures_find(struct inquiry *q) {
 
 static void pause_find(struct inquiry *q) {
     const double paused_s = series_total(&q->series, USAGE_PAUSED, BASELINE_STEPS, STEPS);
-    const char *reason = "a snapshot or backup of a volume";
     if (paused_s < PAUSED_MIN_S) return;
+    const char *text = usage_text(q->c, "Its copies were paused for %.1f s for a snapshot or backup", paused_s);
     for (const struct mark *m = q->timeline.marks; m < q->timeline.marks + q->timeline.count; m++)
         if (m->kind == MARK_SNAPSHOT && mark_overlaps(m, q->since_ms - STEP_MS, q->until_ms + STEP_MS))
-            reason = usage_text(q->c, "a %s", m->text);
-    cause_add(q, "paused", usage_text(q->c, "Its copies were paused for %.1f s in total by %s", paused_s, reason));
+            text = usage_text(q->c, "It waited for a %s", m->text);
+    cause_add(q, "paused", text);
 }
 
 static void throttling_find(struct inquiry *q) {
@@ -162,6 +162,12 @@ static void shortage_find(struct inquiry *q, const struct host *host, const stru
     cause_add(q, top && strcmp(top->name, q->subject.service) != 0 ? "neighbor" : "machine", text);
 }
 
+static void other_failures_find(struct inquiry *q) {
+    for (const struct mark *m = q->timeline.marks; m < q->timeline.marks + q->timeline.count; m++)
+        if (m->is_unconfirmed && mark_overlaps(m, q->since_ms, q->until_ms))
+            cause_add(q, "other-incident", usage_text(q->c, "Possibly unrelated: %s", m->text));
+}
+
 /* ---- reading ---- */
 
 static void host_add(struct inquiry *q, const AgentRow *agent) {
@@ -201,6 +207,7 @@ static int inquiry_read(struct inquiry *q) {
     for (size_t i = 0; i < q->host_count; i++)
         for (size_t k = 0; k < ARRAY_SIZE(shortages); k++)
             shortage_find(q, &q->hosts[i], &shortages[k]);
+    other_failures_find(q);
     return 0;
 }
 

@@ -305,7 +305,6 @@ static void names_add(const struct draft *d, const struct service *service, cons
     to->stack = spec->stack;
     to->has_direct = to->direct = spec->direct;
     to->has_proxy = to->proxy = spec_runs_proxy(spec);
-    if (spec_is_proxied(spec)) to->site_name = service->name;
     if (spec->stack_service && host_name_valid(spec->stack_service)) to->names[to->n_names++] = spec->stack_service;
     to->names[to->n_names++] = service->name;
     for (size_t i = 0; i < spec->n_aliases; i++)
@@ -320,6 +319,7 @@ static void service_finish(struct draft *d, const struct service *service, const
     arena_init(&arena, NETVIEW_ARENA_BYTES);
     entry.address = service_address(d->state, version->parsed->stack, service->name);
     entry.role = (char *)service_role(d->state, service);
+    if (!*d->name && spec_is_proxied(version->parsed)) entry.site_name = service->name;
     entry.names = names;
     entry.serving = d->found.serving.addresses;
     entry.n_serving = d->found.serving.count;
