@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Reads the kernel's counters of the machine and of network namespaces, in the units of wire/resources/usage_metrics.h. */
+ * Reads the kernel's counters of the machine and of network namespaces, in the stored units of usage_metrics.h. */
 #ifndef CONCLAVE_AGENT_HISTORY_KERNEL_COUNTERS_H
 #define CONCLAVE_AGENT_HISTORY_KERNEL_COUNTERS_H
 
