@@ -38,6 +38,7 @@
 #include "scheduler/node/members.h"
 #include "scheduler/node/region.h"
 #include "scheduler/node/repair_reports.h"
+#include "scheduler/notify/gap_observer.h"
 #include "scheduler/notify/notifier.h"
 #include "scheduler/operations/certs/cert_rotation.h"
 #include "scheduler/operations/operations.h"
@@ -264,6 +265,8 @@ static void master_apply(void *ctx, uint64_t term, struct position at, const uin
     }
     m->parts.applied.commands++;
     event_watch_after(&m->watch, m->lead.state, at.index, at.n, command->message, &m->outcome);
+    if (m->watch.rebooted && m->outcome.code == OUTCOME_OK)
+        notifier_agent_rebooted(m->parts.notifier, m->outcome.agent);
     reader_applied(m->parts.reader, at, data, len);
     if (m->api) api_applied(m->api);
     pool_follow(m->pool, &m->effects);
@@ -308,6 +311,7 @@ static void master_note(void *ctx, uint64_t id, const uint8_t *data, size_t len)
     if (drills_note_take(m->parts.drills, data, len)) return;
     if (host_channel_note_take(m->parts.hosts, id, data, len)) return;
     if (cert_rotation_note_take(&m->parts, id, data, len)) return;
+    if (notifier_note_take(m->parts.notifier, id, data, len)) return;
     if (repair_report_receive(&m->lead, id, data, len)) return;
     if (!agents_note_take(m->parts.agents, id, data, len)) keyring_note_take(m->lead.keyring, id, data, len);
 }
@@ -407,6 +411,7 @@ void master_stop(struct master *m) {
     if (m->stopping) return;
     m->stopping = true;
     m->stop_ms = clock_mono_ms();
+    gap_observer_announce_stop(&m->lead, m->stop_ms);
     if (!m->may_end) master_stop_step(m, m->stop_ms);
 }
 

@@ -9,6 +9,7 @@
 #include "scheduler/notify/admission.h"
 #include "scheduler/notify/grouped_alerts.h"
 #include "scheduler/notify/impact.h"
+#include "scheduler/notify/outage_text.h"
 #include "scheduler/notify/tracker.h"
 #include "scheduler/state/command.h"
 #include "state_world.h"
@@ -173,6 +174,67 @@ static void overlapping_in_time_is_not_a_common_cause(void **unused) {
     assert_int_equal(incident_of(BEGIN(INCIDENT_ALARM, .name = "AGENTS_SILENT")), second);
 }
 
+static uint64_t quorum_lost(uint64_t ms) {
+    const struct incident_facts facts = {INCIDENT_QUORUM, .cause = "masters-unavailable", .text = "No quorum"};
+    Conclave__Log__IncidentEntry row = incident_row(&facts, ms);
+    row.has_ended_ago_ms = true;
+    rows_apply(&row, 1);
+    return incident_entry_find(w.state, INCIDENT_QUORUM, "", NULL)->number;
+}
+
+/* Master 2 is down for that long, and then works for that long. */
+static void master_fails(const char *text, unsigned down_s, unsigned up_s, uint64_t *ret_loss) {
+    const struct observation o = {{INCIDENT_MASTER, "2", .cause = "down", .text = text, .master = 2}, .delay_ms = 3000};
+    struct tracker_changes changes;
+    for (unsigned s = 0; s < down_s + up_s; s++, pass(1000)) {
+        if (s < down_s) assert_true(tracker_observe(&lead.tracker, &o, lead.now_ms));
+        if (s == down_s && ret_loss) *ret_loss = quorum_lost((down_s - 4) * UINT64_C(1000));
+        tracker_round_end(&lead.tracker, SOURCE_MASTERS, lead.now_ms);
+        tracker_changes(&lead.tracker, w.state, lead.now_ms, lead.now_ms, &changes);
+        if (changes.count) rows_apply(changes.rows, changes.count);
+        tracker_proposed(&lead.tracker, lead.now_ms);
+    }
+}
+
+static void quorum_losses_are_one_incident_only_without_a_recovery_between_them(void **unused) {
+    uint64_t first, second, third;
+    struct grouping groups;
+    struct incident incident;
+    struct buf text;
+    (void)unused;
+    master_fails("", 8, 15, &first);
+    master_fails("", 8, 5, &second);
+    master_fails("", 12, 30, &third);
+    master_fails("", 8, 5, NULL);
+    assert_int_not_equal(incident_of(first), incident_of(second));
+    assert_int_equal(incident_of(third), incident_of(second));
+    assert_int_not_equal(incident_of(incident_entry_find(w.state, INCIDENT_MASTER, "2", NULL)->number),
+                         incident_of(third));
+    incidents_group(w.state, &groups);
+    assert_true(incident_collect(&groups, grouping_find(&groups, second), NULL, &incident));
+    assert_int_equal(incident.root->number, third);
+    buf_init(&text, INCIDENT_SUMMARY_BYTES);
+    incident_summary_write(&incident, &text);
+    assert_int_equal(buf_append_byte(&text, 0), 0);
+    assert_string_equal(text.data, "No quorum. The quorum was lost 2 times, for 12 s in total. Affected: master 2");
+    buf_done(&text);
+}
+
+static void a_crash_does_not_continue_the_entry_of_a_planned_stop(void **unused) {
+    (void)unused;
+    master_fails(OUTAGE_TEXT_STOPPED, 8, 15, NULL);
+    master_fails("is not responding", 8, 15, NULL);
+    assert_int_equal(entry_count(), 2);
+}
+
+static void a_slow_shutdown_is_one_incident(void **unused) {
+    (void)unused;
+    uint64_t alarm = BEGIN(INCIDENT_ALARM, "AGENT_HOST_SHUTS_DOWN", .machine = "host1");
+    pass(40000);
+    end(alarm);
+    assert_int_equal(incident_of(BEGIN(INCIDENT_MACHINE, "host1", .cause = "shutdown", .machine = "host1")), alarm);
+}
+
 static void webhook_set(uint64_t version) {
     uint8_t bytes[SECRET_SEAL_BYTES + 8] = {1};
     assert_int_equal(DO(secret_set, .role = (char *)SECRET_OF_CLUSTER, .name = (char *)WEBHOOK_URL,
@@ -240,6 +302,18 @@ static void a_crash_soon_after_a_failed_machine_has_its_own_alert(void **unused)
                                                      .delay_ms = PROBLEM_DELAY_MS});
     assert_string_equal(messages_within(30), "+host1 it is silent. Affected: service a (down)|+other crashes|");
     assert_int_not_equal(incident_of(crash), machine);
+}
+
+static void a_machine_that_returns_soon_after_a_quorum_loss_has_no_alert_of_its_own(void **unused) {
+    const struct incident_facts facts = {INCIDENT_MACHINE, "host1",        "",
+                                         "unresponsive",   "it is silent", .machine = "host1"};
+    Conclave__Log__IncidentEntry row = incident_row(&facts, 60000);
+    (void)unused;
+    webhook_set(1);
+    (void)quorum_lost(60000);
+    rows_apply(&row, 1);
+    assert_null(strstr(messages_within(10), "host1"));
+    assert_non_null(strstr(messages_within(10), "+host1 it is silent|"));
 }
 
 /* Starts a cut of host1, which runs master 1. */
@@ -322,6 +396,12 @@ int main(void) {
         cmocka_unit_test_setup_teardown(fifty_thousand_failed_agents_cause_two_commands, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_full_class_drops_only_its_own_ended_entries, set_up, tear_down),
         cmocka_unit_test_setup_teardown(overlapping_in_time_is_not_a_common_cause, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(quorum_losses_are_one_incident_only_without_a_recovery_between_them, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_crash_does_not_continue_the_entry_of_a_planned_stop, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_slow_shutdown_is_one_incident, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_machine_that_returns_soon_after_a_quorum_loss_has_no_alert_of_its_own, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(one_alert_follows_a_cause_and_hides_nothing_else, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_crash_soon_after_a_failed_machine_has_its_own_alert, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_failure_outside_a_drill_has_its_own_incident_and_an_unmarked_alert, set_up,

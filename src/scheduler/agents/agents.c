@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The links of agents: their frames, terms and time. See private.h. */
+#include "scheduler/agents/leaderless.h"
 #include "scheduler/agents/private.h"
 
 #include <inttypes.h>
@@ -512,6 +513,7 @@ bool agents_tick_step(struct agents *a, uint64_t now_ms) {
         agents_census_tick(a, now_ms);
         agents_vouch_tick(a);
         leader_report_tick(a);
+        agents_leaderless_tick(a, a->listening.ticked_ms);
         if (!a->lead->current) return false;
         break;
     case TICK_PINGS:
@@ -578,6 +580,7 @@ int agents_new(struct leader *lead, const struct agents_options *given, struct a
     lease_book_init(&a->lease_book);
     agents_replicas_init(a);
     machine_probes_init(a);
+    agents_leaderless_init(a);
     slab_init(&a->images.soft, sizeof(struct image_soft));
     buf_init(&a->out, 4u << 20);
     struct link_server_options options;
@@ -613,6 +616,7 @@ static void agents_closed(void *ctx) {
     batch_template_free(a->batch_template);
     while (a->spare_waiting)
         free(waiting_new(a));
+    slab_done(&a->leaderless_hellos);
     slab_done(&a->soft);
     lease_book_clear(&a->lease_book);
     agents_replicas_clear(a);

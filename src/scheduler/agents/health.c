@@ -91,7 +91,7 @@ struct agent_outage agents_outage(struct agents *a, const struct agent *agent) {
                                   .grace_ms = (uint64_t)AGENTS_SEARCH_PINGS * (agents_ping_ms(a) - AGENTS_PING_MS)};
     if (agent->shutdown_wall_ms) {
         outage.cause = AGENT_OUTAGE_SHUTDOWN;
-        outage.text = "its host has shut down";
+        outage.text = agent->reboots ? "its host has shut down for a reboot" : "its host has shut down";
     } else if (stall) {
         outage.cause = agent_stall_name(stall);
         outage.text = agent_stall_text(stall);

@@ -30,6 +30,7 @@
  *   successors.c  machines that return with an empty work directory
  *   brake.c      when no agent is marked, because too many are silent
  *   vouch.c      agents that only followers hear
+ *   leaderless.c  which agents this master hears while there is no leader
  *   standbys.c   followers that agents cannot reach
  *   relay.c      links that a follower passes on to the leader
  *   leader_report.c  the timers that a new leader takes over
@@ -389,6 +390,8 @@ struct agents {
     uint64_t calls_ms;   /* as of then */
     struct agents_masters masters;
     struct agents_standbys standbys;
+    struct slab_table leaderless_hellos; /* of leaderless.c; it outlives terms */
+    uint64_t leader_known_ms;
     enum tick_step tick_step;
     struct queue looking;                  /* links that have left the wheel, and are looked at next */
     struct queue wheel[AGENTS_SLOTS];      /* welcome links, by when pings.c looks at them */

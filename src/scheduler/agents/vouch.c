@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "scheduler/agents/agent_condition.h"
+#include "scheduler/agents/leaderless.h"
 #include "scheduler/agents/private.h"
 #include "scheduler/state/agent_identity.h"
 #include "wire/protobuf.h"
@@ -33,13 +34,15 @@ void agents_vouch_tick(struct agents *a) {
 }
 
 void agents_hello_heard(struct agents *a, const struct agent_link *l, const Conclave__Link__Hello *hello, bool vouch) {
-    if (!vouch && a->report.timers.count == 0) return;
+    const bool leaderless = !leader_known(a->lead, NULL, NULL);
+    if (!vouch && !leaderless && a->report.timers.count == 0) return;
     const struct agent *agent = state_agent_by_uuid(a->lead->state, hello->uuid.data);
     const struct tls_identity *identity = agents_link_identity(l);
     char certificate[TLS_URI_MAX];
     if (!agent || (identity && !agent_identity_fits(agent, tls_identity_format(identity, certificate)))) return;
     if (hello->admission == CONCLAVE__LINK__ADMISSION__NEW_ADDRESS) return; /* It may be a clone of a dead machine. */
     if (hello->admission != CONCLAVE__LINK__ADMISSION__REJECTED) leader_report_agent_heard(a, agent->number);
+    if (leaderless) agents_leaderless_hello(a, agent->number);
     if (!vouch) return;
     a->vouched[a->vouched_count++] = agent->number;
     if (a->vouched_count == AGENTS_VOUCHED_MAX) agents_vouch_tick(a);

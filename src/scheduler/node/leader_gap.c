@@ -18,28 +18,58 @@ static bool knows_leader(const struct leader_gap *gap, const struct leader *lead
     return lead->current || leader_known(lead, NULL, NULL);
 }
 
-static void voters_probe(struct leader_gap *gap, const struct leader *lead) {
+static void absence_note(struct absent_voter *voter, enum master_fault fault, uint64_t now_ms) {
+    if (voter->ms == 0) voter->from_ms = now_ms;
+    /* A master that is starting cannot vote for a moment, which is not why it was missing. */
+    if (voter->ms == 0 || (fault > MASTER_FAULT_NOT_VOTING && fault < voter->fault)) voter->fault = fault;
+    voter->until_ms = now_ms;
+    voter->ms += PROBE_MS;
+}
+
+static void gap_end(struct leader_gap *gap, const struct leader *lead, uint64_t now_ms) {
+    const bool was_paused = gap->pause_ms >= leader_gap_limit_ms(lead); /* A slow disk stalls it at each vote. */
+    if (gap->seen_ms && now_ms < gap->seen_ms + NO_MAJORITY_MS) return;
+    gap->ended = (struct ended_gap){.term = lead->term,
+                                    .was_stopped = was_paused || !gap->seen_ms,
+                                    .paused_ms = was_paused && gap->seen_ms ? gap->paused_ms : 0,
+                                    .running_ms = gap->seen_ms ? gap->seen_ms : gap->started_ms,
+                                    .ended_ms = now_ms};
+    if (was_paused) gap->ended.running_ms = gap->paused_ms + gap->pause_ms;
+    memcpy(gap->ended.absent, gap->absent, sizeof gap->absent);
+}
+
+static void voters_probe(struct leader_gap *gap, const struct leader *lead, uint64_t now_ms) {
     struct replica_status status;
     replica_status(lead->replica, &status);
     gap->lacked_majority |= !masters_health_has_quorum(&status.health, 0, MASTER_FAULT_LAGGING);
     for (unsigned i = 0; i < status.health.count; i++) {
         const struct master_health *master = &status.health.masters[i];
         if (gap->absent[i].id != master->id) gap->absent[i] = (struct absent_voter){.id = master->id};
-        if (master->voter && master->fault > MASTER_FAULT_LAGGING) gap->absent[i].ms += PROBE_MS;
+        if (master->voter && master->fault > MASTER_FAULT_LAGGING) absence_note(&gap->absent[i], master->fault, now_ms);
     }
 }
 
 void leader_gap_tick(struct leader_gap *gap, const struct leader *lead, uint64_t now_ms) {
-    if (gap->ticked_ms && now_ms > gap->ticked_ms + NO_MAJORITY_MS) gap->resumed_ms = now_ms;
+    if (!gap->ticked_ms) {
+        gap->started_ms = now_ms;
+    } else if (now_ms > gap->ticked_ms + NO_MAJORITY_MS) {
+        gap->resumed_ms = now_ms;
+        if (now_ms - gap->ticked_ms > gap->pause_ms) {
+            gap->paused_ms = gap->ticked_ms;
+            gap->pause_ms = now_ms - gap->ticked_ms;
+        }
+    }
     gap->ticked_ms = now_ms;
     if (knows_leader(gap, lead, now_ms)) {
+        gap_end(gap, lead, now_ms);
         gap->seen_ms = gap->probed_ms = now_ms;
         gap->lacked_majority = false;
+        gap->pause_ms = 0;
         memset(gap->absent, 0, sizeof gap->absent);
         replica_set_leader_seen(lead->replica, clock_wall_ms());
     } else if (now_ms >= gap->probed_ms + PROBE_MS) {
         gap->probed_ms = now_ms;
-        voters_probe(gap, lead);
+        voters_probe(gap, lead, now_ms);
     }
 }
 
@@ -98,9 +128,12 @@ static void quorum_loss_describe(const struct leader_gap *gap, uint64_t self, st
     }
 }
 
+uint64_t leader_gap_limit_ms(const struct leader *lead) {
+    return NO_LEADER_MS + (uint64_t)NO_LEADER_TIMEOUTS * replica_election_ms(lead->replica);
+}
+
 void leader_gap_report(const struct leader_gap *gap, const struct leader *lead, struct gap_report *ret) {
     *ret = (struct gap_report){.previous_leader = gap->previous_leader, .duration_ms = duration_ms(gap, lead)};
-    uint64_t limit_ms = NO_LEADER_MS + (uint64_t)NO_LEADER_TIMEOUTS * replica_election_ms(lead->replica);
-    if (ret->duration_ms >= (gap->lacked_majority ? NO_MAJORITY_MS : limit_ms))
+    if (ret->duration_ms >= (gap->lacked_majority ? NO_MAJORITY_MS : leader_gap_limit_ms(lead)))
         quorum_loss_describe(gap, lead->config->replica.node_id, ret);
 }

@@ -12,9 +12,10 @@
 #include "scheduler/notify/subject.h"
 #include "wire/health/master_alarms.h"
 
-#define FIRE_MS         (PROBLEM_DELAY_MS + 1500) /* an entry stays active for a moment after its problem */
-#define UPDATE_DELAY_MS 4000                      /* failures that follow each other closely share an update */
-#define RECOVERY_MS     60000                     /* a problem that outlasts its fault by more gets its own alert */
+#define FIRE_MS           (PROBLEM_DELAY_MS + 1500) /* an entry stays active for a moment after its problem */
+#define UPDATE_DELAY_MS   4000                      /* failures that follow each other closely share an update */
+#define LOSS_PRECISION_MS 6000                      /* a leader notices this late that it has lost its quorum */
+#define RECOVERY_MS       60000                     /* a problem that outlasts its fault by more gets its own alert */
 
 struct rewrite {
     const struct state *state;
@@ -26,6 +27,8 @@ struct rewrite {
         const struct notice *first, *latest; /* its open notices */
         bool explains;                       /* a problem in the list */
     } alerts[INCIDENT_ENTRIES_MAX];
+    const struct incident_entry *losses[INCIDENT_CLUSTER_ENTRIES]; /* of quorum */
+    size_t loss_count;
     struct incident incident; /* scratch */
 };
 
@@ -39,9 +42,32 @@ static bool has_key(const void *groups, const void *key, uint64_t position) {
     return e->kind == facts->kind && !strcmp(e->name, facts->name) && !strcmp(e->subject, facts->subject);
 }
 
+/* A quorum loss has an alert of its own. So what has failed during one counts only if it lasts well beyond its end. */
+static bool is_covered_by_loss(const struct rewrite *r, const struct incident_entry *e) {
+    const uint64_t end_ms = e->active ? r->wall_ms : e->ended_wall_ms;
+    for (size_t i = 0; i < r->loss_count; i++) {
+        const struct incident_entry *loss = r->losses[i];
+        if (e->begun_wall_ms + LOSS_PRECISION_MS >= loss->begun_wall_ms && e->begun_wall_ms < loss->ended_wall_ms &&
+            loss->ended_wall_ms <= r->wall_ms && end_ms < loss->ended_wall_ms + FIRE_MS)
+            return true;
+    }
+    return false;
+}
+
+/* Returns the size of the incident's impact for its alert. It leaves r->incident incomplete. */
+static uint64_t alerted_impact_size(struct rewrite *r, size_t position) {
+    size_t kept = 0;
+    (void)incident_collect(&r->groups, position, NULL, &r->incident);
+    for (size_t i = 0; i < r->incident.count; i++)
+        if (!is_covered_by_loss(r, r->incident.entries[i])) r->incident.entries[kept++] = r->incident.entries[i];
+    r->incident.count = kept;
+    return impact_size(&r->incident);
+}
+
 /* A clock that was set back must not postpone an alert. */
 static bool has_lasted(const struct rewrite *r, const struct incident_entry *fault) {
-    return fault->begun_wall_ms > r->wall_ms || incident_entry_duration(fault, r->wall_ms) >= FIRE_MS;
+    if (fault->begun_wall_ms > r->wall_ms) return true;
+    return incident_entry_duration(fault, r->wall_ms) >= FIRE_MS && !is_covered_by_loss(r, fault);
 }
 
 /* The cause of an incident's notice has the number of an entry and the size of the impact. */
@@ -99,6 +125,7 @@ static void alerts_find(struct rewrite *r) {
         const struct incident_entry *e = r->groups.items[i].entry;
         struct alert *alert = &r->alerts[r->groups.items[i].first];
         if (e->active) map_put(&r->active, key_hash(e->name, e->subject), i + 1);
+        if (e->kind == INCIDENT_QUORUM) r->losses[r->loss_count++] = e;
         if (!entry_is_fault(e) || e->kind == INCIDENT_QUORUM) continue;
         if (!e->active && (!alert->first || r->wall_ms - e->ended_wall_ms > RECOVERY_MS)) continue;
         const struct incident_entry *best = alert->fault;
@@ -173,9 +200,9 @@ static void alert_append(struct rewrite *r, size_t position, struct buf *ret) {
     } else if (!has_lasted(r, fault)) {
         return;
     }
-    (void)incident_collect(&r->groups, position, NULL, &r->incident);
-    uint64_t impact = impact_size(&r->incident);
+    uint64_t impact = alerted_impact_size(r, position);
     if (impact <= reported) return;
+    (void)incident_collect(&r->groups, position, NULL, &r->incident);
     (void)snprintf(cause, sizeof cause, CAUSE_OF_INCIDENT "%" PRIu64 " %" PRIu64, number, impact);
     buf_init(&text, INCIDENT_SUMMARY_BYTES);
     (void)buf_append_str(&text, fault->text);

@@ -105,7 +105,15 @@ static bool share_machine(const struct incident_entry *a, const struct incident_
     return *a->machine && !strcmp(a->machine, b->machine);
 }
 
+/* A host stops its tasks before its agent, which can take as long as their grace periods. */
+static bool is_start_of_shutdown(const struct incident_entry *e, const struct incident_entry *fault) {
+    if (fault->kind != INCIDENT_MACHINE || strcmp(fault->cause, AGENT_OUTAGE_SHUTDOWN) != 0) return false;
+    return share_machine(e, fault) && (entry_severity(e) || !strcmp(e->name, ALARM_AGENT_HOST_SHUTS_DOWN)) &&
+           begins_during(fault, e, TOGETHER_MS) && distance_ms(e, fault) <= SOON_MS;
+}
+
 static bool fault_explains(const struct incident_entry *fault, const struct incident_entry *e, enum link link) {
+    if (link == LINK_SAME_HOST && is_start_of_shutdown(e, fault)) return true;
     if (!begins_during(e, fault, e->kind == INCIDENT_ELECTION ? 0 : AFTERMATH_MS)) return false;
     bool soon = distance_ms(e, fault) <= SOON_MS, of_agent = fault->kind <= INCIDENT_MACHINES;
     if (link != LINK_SAME_HOST) return soon && (link == LINK_ANY_FAULT || of_agent == (link == LINK_ANY_AGENT));
@@ -125,10 +133,17 @@ static bool is_outage(const struct incident_entry *fault) {
     return !strcmp(fault->cause, AGENT_OUTAGE_UNRESPONSIVE) || !strcmp(fault->cause, AGENT_OUTAGE_SHUTDOWN);
 }
 
-/* Nobody observes machines without a quorum, so their outages seem to begin when the quorum returns. */
+/* An outage that no master has observed may seem to begin when the quorum returns. A machine that fails in the middle
+ * of a loss has a cause of its own. */
+static bool is_part_of_loss(const struct incident_entry *loss, const struct incident_entry *fault) {
+    if (fault->kind == INCIDENT_MASTER) return true;
+    return is_outage(fault) &&
+           (distance_ms(loss, fault) <= TOGETHER_MS || fault->begun_wall_ms + TOGETHER_MS >= loss->ended_wall_ms);
+}
+
 static bool faults_are_one(const struct incident_entry *a, const struct incident_entry *b) {
     if (!begins_during(b, a, a->kind == INCIDENT_QUORUM ? TOGETHER_MS / 2 : 0)) return false;
-    if (a->kind == INCIDENT_QUORUM) return b->kind == INCIDENT_MASTER || is_outage(b);
+    if (a->kind == INCIDENT_QUORUM) return is_part_of_loss(a, b);
     if (b->kind == INCIDENT_QUORUM) return a->kind == INCIDENT_MASTER && distance_ms(a, b) <= SOON_MS;
     if (distance_ms(a, b) <= TOGETHER_MS && is_outage(a) && is_outage(b)) return true;
     return a->kind != b->kind && distance_ms(a, b) <= SOON_MS && share_machine(a, b);
@@ -243,6 +258,12 @@ static unsigned root_rank(const struct incident_entry *e) {
     return (e->subject[1] ? 2 : 1) * INCIDENT_KINDS + SEVERITY_DOWN - entry_severity(e);
 }
 
+static bool is_better_root(const struct incident_entry *e, const struct incident_entry *root) {
+    if (e->kind == INCIDENT_QUORUM && root->kind == INCIDENT_QUORUM)
+        return incident_entry_duration(e, 0) > incident_entry_duration(root, 0);
+    return root_rank(e) < root_rank(root);
+}
+
 static int start_order(const void *left, const void *right) {
     const struct incident_entry *a = *(const struct incident_entry *const *)left,
                                 *b = *(const struct incident_entry *const *)right;
@@ -263,7 +284,7 @@ bool incident_collect(const struct grouping *g, size_t position, const struct ca
         ret->entries[ret->count++] = e;
         ret->active |= e->active;
         if (e->ended_wall_ms > ret->ended_wall_ms) ret->ended_wall_ms = e->ended_wall_ms;
-        if (!ret->root || root_rank(e) < root_rank(ret->root)) ret->root = e;
+        if (!ret->root || is_better_root(e, ret->root)) ret->root = e;
     }
     if (ret->count == 0) return false;
     qsort((void *)ret->entries, ret->count, sizeof(const struct incident_entry *), start_order);

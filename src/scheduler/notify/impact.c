@@ -76,12 +76,28 @@ void impact_write(const struct incident *incident, const struct incident_entry *
         if (list_write(incident, except, &lists[i], prefix, ret)) prefix = "; ";
 }
 
+/* The root is the longest loss. */
+static void repeated_losses_write(const struct incident *incident, struct buf *ret) {
+    uint64_t total_ms = 0;
+    unsigned count = 0;
+    char duration[32];
+    for (size_t i = 0; i < incident->count; i++) {
+        if (incident->entries[i]->kind != INCIDENT_QUORUM) continue;
+        total_ms += incident_entry_duration(incident->entries[i], 0);
+        count++;
+    }
+    if (count > 1)
+        (void)buf_printf(ret, ". The quorum was lost %u times, for %s in total", count,
+                         incident_duration_text(total_ms, duration));
+}
+
 void incident_summary_write(const struct incident *incident, struct buf *ret) {
     const struct incident_entry *root = incident->root;
     if (incident_kind_is_problem(root->kind) && *root->name)
         (void)buf_printf(ret, "%s %s: ", incident_kind_name(root->kind), root->name);
     (void)buf_append_str(ret, root->text);
-    /* A drill's result also covers the time without a quorum, in which the history records no outages. */
+    repeated_losses_write(incident, ret);
+    /* A drill's result also covers outages that were too brief for the history. */
     for (size_t i = 0; i < incident->count; i++)
         if (incident->entries[i]->kind == INCIDENT_DRILL && incident->entries[i] != root)
             (void)buf_printf(ret, ". %s", incident->entries[i]->text);

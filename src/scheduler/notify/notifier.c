@@ -161,7 +161,7 @@ void notifier_tick(struct notifier *n, uint64_t now_ms) {
     webhook_tick(n, now_ms);
     heartbeat_tick(n, now_ms);
     bool records = n->lead->current && state_keeps_incidents(n->lead->state);
-    if (records) recorder_tick(n->recorder, clock_mono_ms());
+    recorder_tick(n->recorder, clock_mono_ms());
     /* A new leader has more urgent work, and every service looks unconfirmed until its agents have reconnected. */
     bool watches = records && leader_current_for_ms(n->lead) >= SETTLE_MS;
     if (n->webhook.secret || watches)
@@ -184,6 +184,17 @@ void notifier_term_ended(struct notifier *n) {
     target_reset(&n->heartbeat);
     alarm_watch_reset(&n->alarms);
     lookout_reset(n->lookout);
+}
+
+bool notifier_note_take(struct notifier *n, uint64_t master, const uint8_t *data, size_t len) {
+    struct gap_view view;
+    if (!gap_view_decode(data, len, clock_mono_ms(), &view)) return false;
+    recorder_take_view(n->recorder, master, &view);
+    return true;
+}
+
+void notifier_agent_rebooted(struct notifier *n, uint32_t agent) {
+    recorder_agent_rebooted(n->recorder, agent, clock_mono_ms());
 }
 
 void notifier_alarms(const struct notifier *n, struct alarms *ret) {

@@ -11,6 +11,9 @@
  *   message.c      pure: the body of a message
  *   recorder.c     writes the incident history
  *   tracker.c      pure: decides when a problem enters the history, and when it has ended
+ *   gap_observer.c  on every master: reports who was missing without a leader, in the notes of gap_view.c
+ *   quorum_loss.c  pure: concludes from those reports what had failed
+ *   outage_text.c  pure: the words for planned outages
  *   grouping.c     pure: groups the history into incidents, which impact.c summarizes
  *   grouped_alerts.c  pure: replaces the problems of one incident with a single alert
  *   web_call.c     one HTTP request, on a thread of its own
@@ -30,6 +33,9 @@ void notifier_free(struct notifier *n);
 void notifier_tick(struct notifier *n, uint64_t now_ms);
 void notifier_term_began(struct notifier *n); /* this master has become current */
 void notifier_term_ended(struct notifier *n);
+/* Returns false if the note is of another kind. */
+bool notifier_note_take(struct notifier *n, uint64_t master, const uint8_t *data, size_t len);
+void notifier_agent_rebooted(struct notifier *n, uint32_t agent);   /* it has registered with a new boot ID */
 void notifier_alarms(const struct notifier *n, struct alarms *ret); /* NOTIFY_FAILS */
 
 #endif

@@ -6,18 +6,22 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "scheduler/notify/outage_text.h"
 #include "scheduler/state/wall_time.h"
 #include "wire/health/agents.h"
 #include "wire/health/masters.h"
 
 #define END_MS             1000  /* without the problem, before its end is recorded */
 #define ADOPTED_END_MS     12000 /* a new leader needs this long to see all problems again */
+#define INFERRED_END_MS    6000  /* and this long to look at the services */
 #define FLAPPING_END_MS    20000 /* at least */
 #define FORGET_MS          15000 /* brief failures add up if they follow each other within this time */
 #define RECUR_MS           60000 /* a problem that returns within this time is flapping */
 #define FREQUENT_COUNT     3     /* and if it has occurred this often in FREQUENT_WITHIN_MS, */
 #define FREQUENT_WITHIN_MS 3600000
 #define FREQUENT_RECUR_MS  600000 /* within this time */
+#define STABLE_MS          10000  /* a pause of this length separates a quorum loss from other problems */
+#define AFTERMATH_MS       15000  /* of a quorum loss */
 #define UPDATE_MS          2000   /* between two updates of an entry, times the square of their number */
 #define ADOPTED_SCORE      60000
 
@@ -37,6 +41,7 @@ struct tracked {
     uint32_t count, earlier_count, updates;
     bool observed; /* in this round */
     bool adopted;  /* and not observed since */
+    bool inferred; /* likewise */
     bool recorded;
     bool dated;          /* `earlier_ms` is known */
     uint64_t earlier_ms; /* from the start of its entry to that of this occurrence */
@@ -140,7 +145,7 @@ static void pause_note(struct tracked *item, uint64_t pause_ms) {
 
 static void return_note(struct tracked *item, const struct observation *o, uint64_t now_ms) {
     uint64_t pause_ms = now_ms - item->cleared_ms, age_ms = o->age_ms < pause_ms ? o->age_ms : pause_ms;
-    if (!item->adopted && pause_ms >= END_MS) {
+    if (!item->adopted && !item->inferred && pause_ms >= END_MS) {
         item->count += item->kind != INCIDENT_MACHINES;
         pause_note(item, pause_ms);
     }
@@ -157,7 +162,7 @@ static void cause_vote(struct tracked *item, const struct observation *o, uint64
         item->score += votes;
     else
         item->score = wins ? votes - item->score : item->score - votes;
-    if (wins || (!item->recorded && o->weight == 0)) cause_set(item, &o->facts);
+    if (wins || (!item->recorded && (same || o->weight == 0))) cause_set(item, &o->facts);
 }
 
 bool tracker_observe(struct tracker *t, const struct observation *o, uint64_t now_ms) {
@@ -172,7 +177,7 @@ bool tracker_observe(struct tracker *t, const struct observation *o, uint64_t no
     uint64_t elapsed_ms = now_ms - item->observed_ms;
     item->observed_ms = now_ms;
     item->observed = true;
-    item->adopted = false;
+    item->adopted = item->inferred = false;
     if (o->delay_ms == TRACKER_NEVER) return true;
     item->failed_ms += elapsed_ms;
     if (o->delay_ms < item->delay_ms) item->delay_ms = o->delay_ms;
@@ -184,6 +189,37 @@ bool tracker_observe(struct tracker *t, const struct observation *o, uint64_t no
         cause_set(item, &o->facts);
     }
     return true;
+}
+
+static uint64_t time_before(uint64_t now_ms, uint64_t ago_ms) {
+    return ago_ms < now_ms ? now_ms - ago_ms : 1; /* 0 is no time */
+}
+
+bool tracker_infer(struct tracker *t, const struct incident_facts *facts, uint64_t begun_ago_ms, uint64_t ended_ago_ms,
+                   uint64_t now_ms) {
+    struct tracked *item = item_find(t, key_of(facts));
+    const bool lasts = item && !item->cleared_ms;
+    if (!item) item = item_add(t, facts, now_ms);
+    if (!item) return false;
+    item->inferred = !lasts;
+    if (item->recorded) return false;
+    if (begun_ago_ms > now_ms - item->first_ms + item->first_age_ms)
+        item->first_age_ms = begun_ago_ms - (now_ms - item->first_ms);
+    item->delay_ms = 0;
+    if (!lasts) item->cleared_ms = time_before(now_ms, ended_ago_ms);
+    /* Right after an election, a service may be blamed on any agent that has not reconnected yet. */
+    if (lasts && item->kind != INCIDENT_SERVICE) return true;
+    cause_set(item, facts);
+    (void)incident_string_fit(facts->machine, INCIDENT_NAME_MAX, item->machine);
+    return true;
+}
+
+void tracker_masters_worked(struct tracker *t, uint64_t ago_ms, uint64_t now_ms) {
+    for (size_t i = 0; i < t->count; i++) {
+        struct tracked *item = t->items[i];
+        if (item->kind == INCIDENT_MASTER && item->adopted && !item->inferred && item->count > 1)
+            item->cleared_ms = time_before(now_ms, ago_ms + END_MS);
+    }
 }
 
 static bool is_due(const struct tracked *item) {
@@ -207,6 +243,7 @@ void tracker_round_end(struct tracker *t, enum tracker_source source, uint64_t n
 /* The symptoms of an unstable network vary, but a disk fault after a crash is another problem. */
 static bool has_similar_cause(const struct tracked *item, const struct incident_entry *e) {
     const char *hung_disk = agent_stall_name(AGENT_STALL_DISK);
+    if (outage_is_planned(item->cause, item->text) != outage_is_planned(e->cause, e->text)) return false;
     if (item->kind == INCIDENT_MASTER)
         return !strcmp(item->cause, e->cause) || (master_fault_parse(item->cause) >= MASTER_FAULT_PARTITIONED &&
                                                   master_fault_parse(e->cause) >= MASTER_FAULT_PARTITIONED);
@@ -218,9 +255,10 @@ static bool has_similar_cause(const struct tracked *item, const struct incident_
 static const struct incident_entry *predecessor_find(const struct tracked *item, const struct state *state,
                                                      uint64_t begun_wall_ms, uint64_t wall_ms) {
     const struct incident_entry *last = NULL;
-    uint64_t recent = 0;
+    uint64_t recent = 0, quorum_wall_ms = 0; /* the end of the last loss */
     for (const struct incident_entry *e = NULL; (e = incident_entry_after(state, e));) {
         if (e->kind == INCIDENT_DRILL && last && !last->active) last = NULL; /* Each drill has its own entries. */
+        if (e->kind == INCIDENT_QUORUM) quorum_wall_ms = e->ended_wall_ms;
         if (e->kind != item->kind || strcmp(e->name, item->name) != 0 || strcmp(e->subject, item->subject) != 0)
             continue;
         last = e;
@@ -229,6 +267,8 @@ static const struct incident_entry *predecessor_find(const struct tracked *item,
     if (!last || last->active) return last;
     if (last->ended_wall_ms > wall_ms || strcmp(last->role, item->role) != 0 || !has_similar_cause(item, last))
         return NULL;
+    if (quorum_wall_ms && quorum_wall_ms + AFTERMATH_MS >= last->begun_wall_ms)
+        return begun_wall_ms < last->ended_wall_ms + STABLE_MS ? last : NULL;
     return begun_wall_ms < last->ended_wall_ms + (recent >= FREQUENT_COUNT ? FREQUENT_RECUR_MS : RECUR_MS) ? last
                                                                                                            : NULL;
 }
@@ -267,6 +307,7 @@ static bool is_misdated(const struct incident_entry *e, uint64_t age_ms, uint64_
 
 static bool has_ended(const struct tracked *item, uint64_t now_ms) {
     if (item->adopted && now_ms - item->cleared_ms < ADOPTED_END_MS) return false;
+    if (item->inferred && item->kind == INCIDENT_SERVICE && now_ms - item->cleared_ms < INFERRED_END_MS) return false;
     return item->cleared_ms && now_ms - item->cleared_ms >= item->end_ms;
 }
 

@@ -3,7 +3,8 @@
  *
  * A problem is recorded after it has lasted for its delay, with the time at which it began. If it returns soon after
  * its end, the same entry becomes active again, and then ends only after a longer pause. So flapping causes one entry
- * and few commands. Each source may have a limited number of active problems. */
+ * and few commands. A loss of quorum is an event of its own, so only a brief pause continues an entry across one.
+ * Each source may have a limited number of active problems. */
 #ifndef CONCLAVE_SCHEDULER_NOTIFY_TRACKER_H
 #define CONCLAVE_SCHEDULER_NOTIFY_TRACKER_H
 
@@ -45,6 +46,12 @@ struct tracker_changes { /* borrows from the tracker */
 void tracker_adopt(struct tracker *t, const struct state *state, uint64_t now_ms);
 /* Returns false if the source has too many problems already. */
 bool tracker_observe(struct tracker *t, const struct observation *o, uint64_t now_ms);
+/* Adds a problem that nobody could observe in time, or dates one back that is not recorded yet. It is recorded without
+ * a delay, and continues if it is still observed. Returns false if it has an entry already, or at a limit. */
+bool tracker_infer(struct tracker *t, const struct incident_facts *facts, uint64_t begun_ago_ms, uint64_t ended_ago_ms,
+                   uint64_t now_ms);
+/* The masters that were neither observed nor inferred since their adoption had recovered that long ago. */
+void tracker_masters_worked(struct tracker *t, uint64_t ago_ms, uint64_t now_ms);
 /* The source's problems that were not observed since the previous call have cleared. */
 void tracker_round_end(struct tracker *t, enum tracker_source source, uint64_t now_ms);
 /* Call it only when all earlier changes have been applied. */
