@@ -63,10 +63,11 @@
  *   unsafe-change           change-by-contact
  *   false-healthy           hello-resets
  *   false-alarm             silence-fixed
- *   incident-missing        first-symptom-kept
- *   incident-blames         observer-blamed
+ *   incident-missing        first-symptom-kept, gap-views-ignored
+ *   incident-blames         observer-blamed, isolated-believed
  *   incident-duration       dated-when-recorded, quorum-loss-forgotten
  *   incident-repeats        flapping-repeated, symptoms-ungrouped
+ *   incident-merges         losses-merged
  *
  *   needless-election       one-fast-enough
  *
@@ -219,6 +220,9 @@
     X(FLAPPING_REPEATED, "flapping-repeated", "each recurrence of a problem gets a new entry")                         \
     X(QUORUM_LOSS_FORGOTTEN, "quorum-loss-forgotten", "a new leader does not record a lost quorum")                    \
     X(SYMPTOMS_UNGROUPED, "symptoms-ungrouped", "each symptom of a fault is a separate incident")                      \
+    X(GAP_VIEWS_IGNORED, "gap-views-ignored", "a new leader ignores who was missing without a quorum")                 \
+    X(ISOLATED_BELIEVED, "isolated-believed", "a master that was cut off is believed about the others")                \
+    X(LOSSES_MERGED, "losses-merged", "a master's entry continues across unrelated quorum losses")                     \
     X(PROBE_SKIPPED, "probe-skipped", "idle masters exchange only small messages")                                     \
     X(SILENCE_FIXED, "silence-fixed", "the silence limit of masters is two election timeouts at any distance")         \
     X(ROOM_ASSUMED, "room-assumed", "the failover alarm assumes that a full machine has room")                         \

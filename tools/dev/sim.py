@@ -53,7 +53,7 @@ HUNT_HEALTH = [("i", 3, 2), ("i", 5, 1)]
 HEALTH = {"status-by-answer", "tolerance-by-count", "survival-by-contact", "change-by-contact", "lag-in-entries",
           "hello-resets", "probe-skipped", "silence-fixed", "first-symptom-kept", "observer-blamed",
           "dated-when-recorded", "flapping-repeated", "quorum-loss-forgotten",
-          "symptoms-ungrouped"}
+          "symptoms-ungrouped", "gap-views-ignored", "isolated-believed", "losses-merged"}
 HUNT_REVISIONS = [("k", 3, 2), ("k", 5, 1)]
 REVISIONS = {"rollback-partial", "rollback-migrates", "rollback-silent", "rollback-leaves-new", "atomic-forgotten",
              "ticket-ignored"}

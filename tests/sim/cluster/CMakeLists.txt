@@ -6,7 +6,7 @@ add_library(conclave_cluster OBJECT agent.c cluster.c client.c copies.c exchange
   batches_judge.c batches_owner.c mutants_batches.c
   kept_agent.c kept_judge.c kept_owner.c restore.c mutants_volumes.c judge_pool.c mutants_pool.c ../../lib/pool_oracle.c ../../lib/pool_judged.c
   exchange_client.c health.c health_claims.c health_faults.c health_operator.c health_webhook.c mutants_health.c peers_switch.c
-  incidents/history_judge.c incidents/mutants_history.c
+  incidents/blackouts.c incidents/history_judge.c incidents/mutants_history.c
   overload.c mutants_overload.c
   voters/placement.c voters/placement_judge.c voters/mutants_voters.c
   voters/rot.c voters/mutants_scrub.c
@@ -47,7 +47,7 @@ foreach(symbol store_append store_truncate store_set_vote store_bootstrap store_
                roll_forecast_ask roll_forecast_take agents_here reader_forget reader_answer_release # likewise
                write_window_admits # mutants_overload.c
                replica_change voter_policy_next voter_policy_fatal_zone # voters/
-               tracker_observe tracker_changes leader_gap_report incidents_group # incidents/
+               tracker_observe tracker_changes leader_gap_report incidents_group quorum_loss_view_add # incidents/
                keys_load # health_webhook.c
                store_scrub_begin store_scrub_step store_repair_step # voters/rot.c
                wal_extent_from file_repair_write file_check_read_back # voters/mutants_scrub.c

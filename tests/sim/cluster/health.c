@@ -7,6 +7,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "conditions.h"
+#include "incidents/blackouts.h"
 #include "incidents/history_judge.h"
 #include "scheduler/state/command.h"
 #include "scheduler/state/services/services.h"
@@ -265,4 +266,5 @@ void health_seed(struct cluster *c) {
     if (!c->red) answers_check(c);
     if (!c->red) recovery_check(c);
     if (!c->red && fault_count > 0) history_judge(c, fault_count);
+    if (!c->red && !faultless && c->cfg.seed % 3 == 0) blackouts_check(c);
 }

@@ -28,7 +28,7 @@
 #include "wire/arena.h"
 #include "world.h"
 
-#define HEALTH_FAULTS_MAX 2u
+#define HEALTH_FAULTS_MAX 4u /* at the same time: a majority of five masters, and an agent */
 #define HEALTH_ALERTS_MAX 64u
 #define HEALTH_ASK_MS     60000u /* from the start of the faults to the questions */
 #define HEALTH_STEP_MS    100u
@@ -87,6 +87,8 @@ uint64_t health_patience_ms(const struct cluster *c);
 /* ---- health_faults.c ---- */
 
 void health_faults_inject(struct cluster *c);
+/* Starts one more fault. */
+void health_fault_add(struct cluster *c, struct partial_fault f);
 bool health_is_network_fault(enum strike kind);
 void health_faults_heal(struct cluster *c);
 unsigned health_faults_on(const struct cluster *c, enum runs runs);

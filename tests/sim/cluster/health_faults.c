@@ -4,7 +4,8 @@
 #include "base/array.h"
 #include "health.h"
 
-#define PACKET_BYTES 1400u
+#define PACKET_BYTES     1400u
+#define DRAWN_FAULTS_MAX 2u
 
 static bool fault_drops(const struct partial_fault *f, const struct host *from, const struct host *to, bool dialled,
                         size_t len) {
@@ -152,13 +153,17 @@ static bool faults_conflict(const struct partial_fault *a, const struct partial_
     return a->host == b->host || (masters && a->kind == STRIKE_EMPTIED && b->kind == STRIKE_EMPTIED);
 }
 
+void health_fault_add(struct cluster *c, struct partial_fault f) {
+    if (!fault_announce(c, &f)) return;
+    fault_start(&f);
+    c->health->faults[c->health->fault_count++] = f;
+}
+
 void health_faults_inject(struct cluster *c) {
     struct health_run *run = c->health;
-    for (uint64_t left = nemesis_pick(c, 1, HEALTH_FAULTS_MAX); left > 0; left--) {
+    for (uint64_t left = nemesis_pick(c, 1, DRAWN_FAULTS_MAX); left > 0; left--) {
         struct partial_fault f = fault_draw(c);
-        if ((run->fault_count > 0 && faults_conflict(&run->faults[0], &f)) || !fault_announce(c, &f)) continue;
-        fault_start(&f);
-        run->faults[run->fault_count++] = f;
+        if (run->fault_count == 0 || !faults_conflict(&run->faults[0], &f)) health_fault_add(c, f);
     }
 }
 

@@ -156,18 +156,49 @@ static void fault_judge(const struct verdict_input *in, const struct partial_fau
                        end_ms - f->start_ms);
 }
 
+/* Without a quorum, a master with a faulty network cannot be told from the masters that it does not reach. */
+static bool is_unreachable_from(const struct verdict_input *in, const Entry *e, const struct partial_fault *f) {
+    char observer[48];
+    snprintf(observer, sizeof observer, "as seen from master %u", (unsigned)f->host->id);
+    return in->fault_count > 1 && f->host->runs == RUNS_MASTER && health_is_network_fault(f->kind) &&
+           strcmp(e->kind, "master") == 0 &&
+           (strstr(e->text, observer) != NULL || strcmp(e->cause, "partitioned") == 0);
+}
+
 static void blame_judge(const struct verdict_input *in) {
     for (size_t i = 0; i < in->count; i++) {
         const Entry *e = in->entries[i];
-        bool justified = !has_word("machine master", e->kind);
+        bool justified = !has_word("machine master", e->kind) && (strcmp(e->kind, "service") != 0 || !e->machine);
         for (unsigned k = 0; k < in->fault_count; k++)
-            justified |= is_about(e, &in->faults[k]);
+            justified |= is_about(e, &in->faults[k]) || is_unreachable_from(in, e, &in->faults[k]);
         if (!justified) cluster_red(in->c, "incident-blames", "%s %s has no fault, but %s", e->kind, e->name, e->text);
     }
 }
 
-/* Nothing can be observed or recorded without a quorum, so its loss stands for the faults. Returns whether it was
- * lost. */
+/* The service that is pinned to the first machine is down whenever that is recorded as unresponsive. */
+static void service_judge(const struct verdict_input *in) {
+    const struct host *home = in->c->world->machines[0].h;
+    bool was_down = false, is_named = false;
+    for (size_t i = 0; i < in->count; i++) {
+        const Entry *e = in->entries[i];
+        if (!names(e, home)) continue;
+        was_down |= !strcmp(e->kind, "machine") && !strcmp(e->cause, "unresponsive") && e->count == 1 &&
+                    e->duration_ms >= 3 * TOLERANCE_MS;
+        is_named |= !strcmp(e->name, health_service_names[HEALTH_PINNED]);
+    }
+    if (was_down && !is_named) cluster_red(in->c, "incident-missing", "the service on %s has no entry", home->name);
+}
+
+/* Causes and durations are uncertain without a quorum, but the names are not. */
+static void name_judge(const struct verdict_input *in, const struct partial_fault *f) {
+    if (may_have_no_effect(in, f) || visible_ms(in->c, f) == 0) return;
+    for (size_t i = 0; i < in->count; i++)
+        if (is_about(in->entries[i], f) && strcmp(in->entries[i]->kind, "election") != 0) return;
+    cluster_red(in->c, "incident-missing", "%s on %s has no entry after a quorum loss", strike_names[f->kind],
+                f->host->name);
+}
+
+/* Returns whether the faults have cost the quorum. */
 static bool quorum_judge(const struct verdict_input *in, unsigned faulty_masters) {
     uint64_t recorded_ms = 0, true_ms = in->c->health->longest_outage_ms;
     for (size_t i = 0; i < in->count; i++)
@@ -208,10 +239,12 @@ void history_judge(struct cluster *c, unsigned fault_count) {
         if (cluster_ms(c) > end_ms) cluster_red(c, "incident-stays", "an incident is active in a healthy cluster");
     for (unsigned i = 0; i < fault_count; i++)
         faulty_masters += in.faults[i].host->runs == RUNS_MASTER;
-    if (c->red || quorum_judge(&in, faulty_masters)) return;
+    if (c->red) return;
+    const bool lost_quorum = quorum_judge(&in, faulty_masters);
     blame_judge(&in);
+    service_judge(&in);
     for (unsigned i = 0; i < fault_count && !c->red; i++)
-        fault_judge(&in, &in.faults[i]);
+        (lost_quorum ? name_judge : fault_judge)(&in, &in.faults[i]);
     bool one_dead_machine = fault_count == 1 && in.faults[0].kind == STRIKE_POWER_OFF;
     if (one_dead_machine && (in.incidents != 1 || (c->health->grouped && c->health->alerts_fired != 1)))
         cluster_red(c, "incident-repeats", "one dead machine has caused %zu incidents and %u alerts", in.incidents,
