@@ -18,6 +18,8 @@ const (
 	claimSurvival   = "machine_can_die"
 	claimMembership = "change_keeps_quorum"
 	claimAlert      = "outage_is_alerted"
+	claimIncidents  = "incidents_name_faults"
+	claimQuorumLoss = "incidents_name_quorum_loss"
 	claimWorkMoves  = "work_moves"
 	claimQuiet      = "no_false_alarm"
 	claimClears     = "alarms_clear"

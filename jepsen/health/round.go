@@ -68,6 +68,8 @@ type round struct {
 	removed  []string   // masters that are no longer members
 	injected time.Duration
 	repairs  []func() error
+	faulty   window    // in which only the plan's faults were present
+	blackout *blackout // nil if the round has not lost its quorum on purpose
 
 	locksMu  sync.Mutex
 	cutsMu   sync.Mutex

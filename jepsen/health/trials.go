@@ -41,6 +41,8 @@ func (r *round) tryClaims() error {
 	}
 	sleep(r.ctx, asking-r.now())
 
+	r.faulty = r.windowFrom(r.injected)
+
 	// These questions precede the first write, which would reveal faults to an idle cluster.
 	s, upgradeIsSafe := r.status(), r.command(nil, "upgrade", "check") == 0
 	if s.Health == "healthy" || s.Exit == 0 || r.command(nil, "doctor") == 0 {
@@ -50,6 +52,9 @@ func (r *round) tryClaims() error {
 		r.tried(claimWorkMoves, "deployed a service under the faults", r.awaitCopies(lateService, r.plan.Agents, moveDeadline))
 	}
 	if err := r.tryTolerance(s, upgradeIsSafe); err != nil {
+		return err
+	}
+	if err := r.loseQuorum(); err != nil {
 		return err
 	}
 	if err := r.trySurvival(); err != nil {
@@ -306,6 +311,7 @@ func (r *round) tryRecovery() error {
 		s = r.status()
 		return s.clean(0)
 	})
+	r.tryIncidents()
 	r.note(func(record *Record) {
 		record.Healed = &s
 		if cleared {
