@@ -11,7 +11,7 @@
 #include "base/alarm_table/alarms.def"
 
 static const struct alarm_kind kinds[] = {
-#define ALARM(code, level, severity, traits, meaning, remedy) {ALARM_##code, level, SEVERITY_##severity, traits},
+#define ALARM(code, level, severity, traits, meaning, remedy) {ALARM_##code, level, ALARM_SEVERITY_##severity, traits},
 #include "base/alarm_table/alarms.def"
 };
 
@@ -21,7 +21,7 @@ const struct alarm_kind *alarm_kind_after(const struct alarm_kind *kind) {
 }
 
 const struct alarm_kind *alarm_kind_of(const char *code) {
-    static const struct alarm_kind unknown = {"", LATEST_LEVEL, SEVERITY_DEGRADES, 0};
+    static const struct alarm_kind unknown = {"", LATEST_LEVEL, ALARM_SEVERITY_DEGRADES, 0};
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
         if (!strcmp(kinds[i].code, code)) return &kinds[i];
     return &unknown;
@@ -33,5 +33,5 @@ bool alarm_has_trait(const char *code, enum alarm_traits trait) {
 
 bool alarm_only_warns(const char *code, uint32_t level) {
     const struct alarm_kind *kind = alarm_kind_of(code);
-    return kind->severity == SEVERITY_WARNS || (level != 0 && level < kind->level);
+    return kind->severity == ALARM_SEVERITY_WARNS || (level != 0 && level < kind->level);
 }

@@ -10,9 +10,9 @@
 #include <stdint.h>
 
 enum alarm_severity {
-    SEVERITY_DEGRADES, /* the cluster is degraded */
-    SEVERITY_VARIES,   /* the same, unless the code that raises it calls alarms_last_only_warns */
-    SEVERITY_WARNS,    /* the cluster stays healthy */
+    ALARM_SEVERITY_DEGRADES, /* the cluster is degraded */
+    ALARM_SEVERITY_VARIES,   /* the same, unless the code that raises it calls alarms_last_only_warns */
+    ALARM_SEVERITY_WARNS,    /* the cluster stays healthy */
 };
 
 enum alarm_traits {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Adds and updates the entries of the incident history (state/incidents/history.h). */
-#include "base/alarm_table/table.h"
 #include "scheduler/apply/apply_notice.h"
+
+#include "base/alarm_table/table.h"
 #include "scheduler/state/incidents/history.h"
 #include "scheduler/state/wall_time.h"
 

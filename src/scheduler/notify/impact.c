@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "base/alarm_table/table.h"
 #include "scheduler/notify/impact.h"
 
 #include <inttypes.h>
 #include <string.h>
+
+#include "base/alarm_table/table.h"
 
 #define NAMES_MAX 5 /* in each list */
 

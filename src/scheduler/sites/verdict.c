@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "base/alarm_table/table.h"
 #include "scheduler/sites/verdict.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+
+#include "base/alarm_table/table.h"
 
 #define ISSUANCE_MS  90000 /* a new site may be without a certificate for so long */
 #define RELAPSES_MIN 4     /* in the last 32 checks */
