@@ -2,7 +2,7 @@
  * The directory agent/history keeps a week of this machine's usage in files, outside the replicated log:
  *
  *   round     measures the machine, its tasks and the proxy's routers
- *   segments  stores the samples as records (record.h), and limits each role to its share (rollup.s)
+ *   segments  stores the samples as records (record.h), and limits each role to its share (rollup.h)
  *   query     reads them
  *
  * This header schedules that work. All agents measure at the same moments of the wall clock, so that their samples can
