@@ -170,14 +170,21 @@ static void incident_command_print(const struct stats_report *report) {
                second_text(last->begun_ms, time));
 }
 
-/* Points to the step with the most errors or the highest latency, or else with the most CPU time. */
+/* Returns the figure whose peak has affected more requests, so that a single error does not hide a slow period. */
+static const struct figure *worst_figure(const struct usage_series *series) {
+    const struct figure *errors = &figures[FIGURE_ERRORS], *latency = &figures[FIGURE_LATENCY];
+    const size_t failing = figure_peak(errors, series), slow = figure_peak(latency, series);
+    if (failing == series->steps || slow == series->steps) return &figures[FIGURE_CPU];
+    const bool is_slow = figure_is_unusual(latency, figure_value(latency, series, slow, slow + 1),
+                                           figure_median(latency, series, 0, series->steps));
+    const double delayed = is_slow ? series_total(series, USAGE_REQUESTS, slow, slow + 1) : 0;
+    return series_total(series, USAGE_ERRORS, failing, failing + 1) > delayed ? errors : latency;
+}
+
 static void next_command_print(const struct stats_report *report) {
     const struct usage_series *series = &report->series;
-    const struct figure *figure = &figures[series->totals[USAGE_REQUESTS] ? FIGURE_LATENCY : FIGURE_CPU];
-    const struct figure *errors = &figures[FIGURE_ERRORS];
-    const size_t failing = figure_peak(errors, series);
+    const struct figure *figure = worst_figure(series);
     char time[32];
-    if (failing < series->steps && figure_value(errors, series, failing, failing + 1) > errors->noise) figure = errors;
     const size_t step = figure_peak(figure, series);
     if (step == series->steps) return;
     const uint64_t step_ms = report->usage.range.step_ms, start_ms = step_start(&report->usage.range, step);
