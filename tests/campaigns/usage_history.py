@@ -220,7 +220,7 @@ def test_the_cost_of_a_week():
         shutil.rmtree(agent.dir / "history", ignore_errors=True)
         shutil.move(where / "week/history", agent.dir)
         agent.start()
-        bed.cluster.ready()
+        bed.until("the agent", lambda: bed.cli("stats", status=None).returncode == 0)
         master = bed.leading().pid
         before, begun = threads_cpu_s(master)[master], time.monotonic()
         week = bed.json("stats", "storefront-7", "--since", "7d")

@@ -73,4 +73,5 @@ def test_a_removed_service_survives_restarts_and_a_dead_machine_is_named(bed):
     agent.kill()
     agent.reap()
     assert [row["machine"] for row in bed.json("stats")["missing"]] == [copy["host"]]
+    assert "its history may be on" in bed.text("stats", "shop-web", status=1)
     assert "lack all data from" in bed.text("stats", copy["host"], status=1)

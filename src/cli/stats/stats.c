@@ -54,10 +54,8 @@ static int report_read(struct service_client *c, const struct time_range *range,
     if (rc) return rc;
     report->series =
         usage_sum(c, &report->usage, NULL, subject->service ? "service" : "machine", subject->role, subject->service);
-    if (subject->service && !subject->view && series_is_empty(&report->series)) {
-        c->err = subject->not_found;
-        return c->err.code;
-    }
+    rc = subject_require_known(c, subject, &report->usage, &report->series);
+    if (rc) return rc;
     if (!subject->service) report->consumers = consumers_of(c, &report->usage, NULL);
     timeline_read(c, subject, &report->usage, &report->timeline);
     return 0;

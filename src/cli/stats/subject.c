@@ -76,3 +76,15 @@ int subject_find(struct service_client *c, const char *operand, struct subject *
         &c->err, ERR_NOT_FOUND,
         "'%.100s' is not a service, site or machine; see conclave ps, conclave site ls and conclave agent ls", operand);
 }
+
+int subject_require_known(struct service_client *c, const struct subject *subject, const struct usage *usage,
+                          const struct usage_series *series) {
+    if (!subject->service || subject->view || !series_is_empty(series)) return 0;
+    c->err = subject->not_found;
+    for (const struct usage_machine *m = usage->machines; m < usage->machines + usage->machine_count; m++)
+        if (!m->history && agent_is_member(m->agent))
+            return err_set(&c->err, ERR_NOT_FOUND,
+                           "service %.63s not found; if it was removed, its history may be on %.50s, but %.70s",
+                           subject->service, m->agent->hostname, m->error);
+    return c->err.code;
+}

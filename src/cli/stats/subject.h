@@ -15,5 +15,8 @@ struct subject {             /* All zeros are the whole cluster. */
 
 /* Tries a service, a machine and a site, in this order. Any other valid name may be that of a removed service. */
 int subject_find(struct service_client *c, const char *operand, struct subject *ret);
+/* Returns an error if the subject is neither an existing service nor one with a history. */
+int subject_require_known(struct service_client *c, const struct subject *subject, const struct usage *usage,
+                          const struct usage_series *series);
 
 #endif

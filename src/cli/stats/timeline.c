@@ -224,8 +224,7 @@ void timeline_read(struct service_client *c, const struct subject *subject, cons
     qsort(ret->marks, ret->count, sizeof *ret->marks, mark_order);
     /* A machine that has left the cluster matters only while the range includes its failure. */
     for (size_t i = 0; i < usage->machine_count; i++) {
-        const char *status = usage->machines[i].agent->status;
-        const bool is_member = !strcmp(status, "active") || !strcmp(status, "unreachable");
+        const bool is_member = agent_is_member(usage->machines[i].agent);
         if (!usage->machines[i].history && (is_member || r.has_failed[i]))
             ret->missing[ret->missing_count++] = &usage->machines[i];
     }

@@ -33,6 +33,10 @@ const char *usage_text(struct service_client *c, const char *fmt, ...) {
 
 /* ---- fetching ---- */
 
+bool agent_is_member(const AgentRow *agent) {
+    return strcmp(agent->status, "active") == 0 || strcmp(agent->status, "unreachable") == 0;
+}
+
 static struct api_call call_for(const struct usage_request *request, struct usage_machine *machine) {
     const struct time_range *range = &request->range;
     return *API(get_usage_history, &machine->history, .agent = machine->agent->id, .since_wall_ms = range->since_ms,

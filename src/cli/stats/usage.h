@@ -43,6 +43,9 @@ struct usage_request {
     const AgentRow *agent; /* NULL: all */
 };
 
+/* Whether the machine has not left the cluster. */
+bool agent_is_member(const AgentRow *agent);
+
 /* Returns zeroed memory. The command ends if there is none. */
 void *usage_alloc(struct service_client *c, size_t count, size_t size);
 const char *usage_text(struct service_client *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

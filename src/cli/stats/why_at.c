@@ -189,10 +189,8 @@ static int inquiry_read(struct inquiry *q) {
     int rc = usage_fetch(q->c, &request, &q->usage);
     if (rc) return rc;
     q->series = usage_sum(q->c, &q->usage, NULL, "service", subject->role, subject->service);
-    if (!subject->view && series_is_empty(&q->series)) {
-        q->c->err = subject->not_found;
-        return q->c->err.code;
-    }
+    rc = subject_require_known(q->c, subject, &q->usage, &q->series);
+    if (rc) return rc;
     timeline_read(q->c, subject, &q->usage, &q->timeline);
     for (size_t i = 0; i < q->usage.machine_count && q->host_count < EXAMINED_MAX; i++) {
         const struct usage_machine *machine = &q->usage.machines[i];
