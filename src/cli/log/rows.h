@@ -19,7 +19,7 @@ struct log_rows {
 };
 
 #define LOG_DESCRIBE_FLAG(target)                                                                                      \
-    { "describe", FLAG_BOOL, &(target), 0, 0, false, NULL, "describe each entry in sentences (default on a terminal)" }
+    { "describe", FLAG_BOOL, &(target), 0, 0, false, NULL, "describe entries in sentences, as on a terminal" }
 
 /* Returns whether the output has sentences, given the value of that flag. */
 bool log_describes(enum output output, bool describe);

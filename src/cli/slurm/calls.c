@@ -81,8 +81,8 @@ static bool mentions_own_host(const char *text, size_t len) {
     return false;
 }
 
-/* Whether the value, or a variable that it begins with, is the name of the host that evaluates it. Each member of a gang
- * would then take itself for the named one, although the script means the first. */
+/* Whether the value, or a variable that it begins with, is the name of the host that evaluates it. Each member of a
+ * gang would then take itself for the named one, although the script means the first. */
 static bool is_own_host(const struct scan *s, const char *value) {
     char assignment[WORD_BYTES + 1];
     if (mentions_own_host(value, strlen(value))) return true;
