@@ -44,6 +44,8 @@ class IdleTestbed(Testbed):
             "createOneOff": {"id": "0000abcd"},
             "scaleService": {"count": 2},
             "startDrill": {"kind": "leader"},
+            "startRoll": {"reboot": True},
+            "startUpgrade": {"sha256": "0" * 64, "size": 1},
             "rollBackService": {"version": 1},
             "createBatch": {"task": {"command": "true"}},
             "updateBatch": {"max_running": 1},
