@@ -199,6 +199,8 @@ def test_five_causes_of_a_slow_site_are_found():
         machine.start()
         bed.until("its history", lambda: not bed.json("stats", "orphaned-web")["missing"], pause=1)
         assert f"{dead} recorded nothing for" in bed.must("stats", "orphaned-web", "--since", "15m")
+        copies = bed.json("stats", "orphaned-web", "--since", "15m")["figures"]["copies"]["values"]
+        assert None in copies[copies.index(1) :], "the other machines' samples have filled the gap with zeros"
 
 
 def threads_cpu_s(pid: int) -> dict[int, float]:

@@ -53,16 +53,18 @@ export function sum(machines, steps, selects) {
     const totals = { measured: Math.max(0, ...histories.map((one) => one.covered_ms[i] ?? 0)) / 1000 };
     for (const { metric, values, covered } of columns) {
       totals[metric] = (totals[metric] ?? 0) + ((values[i] ?? 0) * (covered[i] ?? 0)) / 1000;
+      totals[`measured ${metric}`] = Math.max(totals[`measured ${metric}`] ?? 0, (covered[i] ?? 0) / 1000);
     }
     return totals;
   });
 }
 
 /**
- * Returns NaN for a step without data.
+ * Returns NaN for a step without data. Only the machines that have a metric count toward its measured time.
  * @type {(metric: string, per?: string) => (totals: Totals) => number}
  */
-export const ratio = (metric, per = 'measured') => (totals) => (totals[metric] ?? 0) / (totals[per] || NaN);
+export const ratio = (metric, per = 'measured') => (totals) =>
+  (totals[metric] ?? 0) / ((totals[`${per} ${metric}`] ?? totals[per]) || NaN);
 
 /**
  * Returns seconds. It interpolates within a bucket, as Prometheus does.

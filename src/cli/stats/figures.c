@@ -56,7 +56,8 @@ static double latency_p95(const struct usage_series *series, size_t from, size_t
 }
 
 double figure_value(const struct figure *figure, const struct usage_series *series, size_t from, size_t to) {
-    const double divisor = series_total(series, figure->per, from, to);
+    const double divisor = figure->per == USAGE_MEASURED ? series_covered_s(series, figure->metric, from, to)
+                                                         : series_total(series, figure->per, from, to);
     if (divisor <= 0) return NAN;
     if (figure->metric == USAGE_OVER_5_MS) return latency_p95(series, from, to, divisor);
     const double value = series_total(series, figure->metric, from, to) / divisor;

@@ -176,8 +176,12 @@ static void part_add(struct service_client *c, const struct part *part, struct u
             m++;
         if (m == USAGE_METRICS) continue;
         if (!sum->totals[m]) sum->totals[m] = usage_alloc(c, sum->steps, sizeof(double));
-        for (size_t step = 0; step < sum->steps; step++)
-            sum->totals[m][step] += column->values[step] * part->covered_ms[step] / 1000;
+        if (!sum->covered_s[m]) sum->covered_s[m] = usage_alloc(c, sum->steps, sizeof(double));
+        for (size_t step = 0; step < sum->steps; step++) {
+            const double covered_s = part->covered_ms[step] / 1000.0;
+            sum->totals[m][step] += column->values[step] * covered_s;
+            sum->covered_s[m][step] = MAX(sum->covered_s[m][step], covered_s);
+        }
     }
 }
 
@@ -225,6 +229,15 @@ double series_total(const struct usage_series *series, enum usage_metric metric,
     CHECK(to <= series->steps);
     for (size_t step = from; values && step < to; step++)
         total += values[step];
+    return total;
+}
+
+double series_covered_s(const struct usage_series *series, enum usage_metric metric, size_t from, size_t to) {
+    const double *seconds = series->covered_s[metric] ? series->covered_s[metric] : series->measured_s;
+    double total = 0;
+    CHECK(to <= series->steps);
+    for (size_t step = from; step < to; step++)
+        total += seconds[step];
     return total;
 }
 

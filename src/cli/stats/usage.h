@@ -21,8 +21,9 @@ static inline uint64_t step_start(const struct time_range *range, size_t step) {
 struct usage_series {
     const char *kind, *role, *name; /* as in history.proto; "" if absent */
     size_t steps;
-    const double *measured_s;      /* for each step, by the machine that has measured most of it */
-    double *totals[USAGE_METRICS]; /* for each step, the mean times the seconds; NULL: all are 0 */
+    const double *measured_s;         /* for each step, by the machine that has measured most of it */
+    double *totals[USAGE_METRICS];    /* for each step, the mean times the seconds; NULL: all are 0 */
+    double *covered_s[USAGE_METRICS]; /* like measured_s, but only by the machines that have the metric */
 };
 
 struct usage_machine {
@@ -63,6 +64,8 @@ struct usage_series usage_sum(struct service_client *c, const struct usage *usag
                               const char *kind, const char *role, const char *name);
 /* Returns the total of the steps from `from` up to `to`, which is excluded. */
 double series_total(const struct usage_series *series, enum usage_metric metric, size_t from, size_t to);
+/* Returns for how many seconds of those steps the metric is known. Another machine's samples do not fill a gap. */
+double series_covered_s(const struct usage_series *series, enum usage_metric metric, size_t from, size_t to);
 bool series_is_empty(const struct usage_series *series);
 const char *series_label(struct service_client *c, const struct usage_series *series);
 

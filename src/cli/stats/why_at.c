@@ -75,7 +75,7 @@ static void failures_find(struct inquiry *q) {
         if (!mark_overlaps(m, q->since_ms, q->until_ms) || m->is_unconfirmed) continue;
         if (m->kind == MARK_INCIDENT) cause_add(q, "incident", usage_text(q->c, "This was during %s", m->text));
         if (m->kind == MARK_GAP)
-            cause_add(q, "gap", usage_text(q->c, "A machine of the service was down: %s", m->text));
+            cause_add(q, "gap", usage_text(q->c, "A machine that serves it was down, or its agent was: %s", m->text));
         if (m->kind == MARK_RESTART)
             cause_add(q, "restart", usage_text(q->c, "The service was restarted: %s", m->text));
     }
@@ -141,6 +141,7 @@ static const struct shortage {
     {"CPU", FIGURE_CPU_BUSY, 0.85, FIGURE_CPU, "CPUs"},
     {"memory", FIGURE_MEMORY_FULL, 0.95, FIGURE_MEMORY, "of memory"},
     {"disk bandwidth", FIGURE_IO_PRESSURE, 0.3, FIGURE_DISK_WRITTEN, "of disk writes"},
+    {"disk space", FIGURE_DISK_FULL, 0.95, FIGURE_VOLUMES, "of volumes"},
 };
 
 static void shortage_find(struct inquiry *q, const struct host *host, const struct shortage *shortage) {
