@@ -21,6 +21,7 @@
 #include "scheduler/state/services/builds.h"
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/volumes/replicas.h"
+#include "services/spec/authority.h"
 #include "services/spec/spec_failover.h"
 #include "services/spec/spec_replicas.h"
 #include "wire/resources_use.h"
@@ -186,6 +187,8 @@ static uint64_t want_rank(void *ctx, const struct agent *agent) {
         misfit == MISFIT_UNENCRYPTED)
         return bar(w);
     if (misfit != MISFIT_NONE) return RANK_NEVER;
+    /* The masters' hosts change without a registration, so the pool's cache of constraints cannot hold this one. */
+    if (spec_proxy_hosts(w->version->parsed) && placement_unmet(w->version, agent)) return bar(w);
     if (!placement_shelters(agent, w->flees_ms) || agent->number == w->leaves) return RANK_NEVER;
     if (!slot) return 0;
     if (policy_has_home(&w->version->policy) &&
