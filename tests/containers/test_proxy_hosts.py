@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which hosts run the proxy on every host, and which image it gets. A BusyBox web server stands in for Traefik."""
 
+import re
 import shutil
 
 import pytest
@@ -77,7 +78,8 @@ def test_the_proxy_follows_the_masters_and_not_an_agents_own_claim(bed):
     bed.cli("proxy", "up", "--hosts", "masters,a1", "--detach")
     hosts_become(bed, "a1", "a2")
     assert "running on a1" in bed.text("proxy", "status", status=None)
-    assert "placed on a3" not in bed.text("events")
+    assert re.findall(r"was placed on (a\d)", bed.text("events"))[:2] == ["a1", "a2"]
+    assert "was placed on a3" not in bed.text("events")
 
 
 def masters_restore(bed) -> None:
