@@ -215,7 +215,9 @@ void stats_print(struct service_client *c, const struct stats_report *report) {
     print_plain(subject_name(&report->subject));
     printf(" from %s to %s, in steps of %s\n\n", second_text(range->since_ms, since),
            second_text(step_start(range, range->steps), until), duration_text((int64_t)range->step_ms, step));
-    if (series_is_empty(&report->series))
+    if (series_is_empty(&report->series) && report->timeline.missing_count > 0)
+        printf("The machines that have responded recorded no usage in this range.\n");
+    else if (series_is_empty(&report->series))
         printf("No usage was recorded in this range. Agents take a sample every 10 seconds.\n");
     else
         printf("%-13s %10s %10s\n", "", "MEAN", "PEAK");

@@ -222,7 +222,9 @@ static void inquiry_print(const struct inquiry *q) {
         print_plain(q->causes[i].text);
         printf("\n");
     }
-    if (series_is_empty(&q->series))
+    if (series_is_empty(&q->series) && q->timeline.missing_count > 0)
+        printf("\nThe machines that have responded recorded no usage then.\n");
+    else if (series_is_empty(&q->series))
         printf("\nNo usage was recorded then, or in the six hours before.\n");
     else
         printf("\n%-13s %10s %10s\n", "", "THEN", "USUAL");
