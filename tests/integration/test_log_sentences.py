@@ -149,7 +149,8 @@ def test_a_drill_logs_only_its_changes(bed):
 
 
 def test_records_have_names_times_and_contents(bed):
-    assert "kind=leader" in bed.must("state", "show", "drills")
+    assert "kind=leader" in bed.must("state", "show", "drills", **TERMINAL)
+    assert re.search(r"kind=\d", bed.must("state", "show", "drills")), "scripts read the numbers from a pipe"
     assert bed.json("state", "show", "drill", "1")[0]["record"]["phase"] == 5
     assert bed.json("state", "show", "volume", "shop_data")[0]["record"]["name"] == "shop_data"
     bed.cli("state", "show", "drill", "2", status=1)
@@ -170,6 +171,7 @@ def test_a_diff_has_a_summary_and_selects(bed):
     assert HUSH not in text
     assert "idempotency_key" not in listed(**TERMINAL)
     assert "idempotency_key" in listed()
+    assert re.search(r"^    created_wall_ms: \d+$", bed.must("state", "diff", bed.first, "now"), re.MULTILINE)
     assert listed("--all", **TERMINAL) == listed()
     assert listed("--kind", "idempotency_key,drills", **TERMINAL) == {"idempotency_key", "drill"}
     assert {"service", "version", "slot", "task"} <= listed("--object", "shop-web")

@@ -288,17 +288,17 @@ static bool is_idle_mark(const struct record *record, const struct record_field 
 }
 
 /* A hash helps to guess the secret that it was made of. `text` lies in `room`. */
-static const char *shown_text(const struct record *record, const struct record_field *field, const char *text, bool raw,
-                              struct buf *room) {
+static const char *shown_text(const struct record *record, const struct record_field *field, const char *text,
+                              enum record_style style, struct buf *room) {
     if (!text || !*text) return text;
     const struct record_value value = value_of(record, field);
     bool hash =
         strstr(field->name, "secret_hash") || (record->kind == RECORD_JOIN_TOKEN && field->kind == FIELD_BYTES16);
     if (hash || field->kind == FIELD_SEALED) return CONCEALED;
-    if (raw) return text;
+    if (style == STYLE_EXACT) return text;
     buf_clear(room);
     if (field->kind == FIELD_TASK_STATUS) message_text(&value, room);
-    if (!readable_field(record, field, room)) {
+    if (style == STYLE_BRIEF || !readable_field(record, field, room)) {
         if (record_message_type(field->kind) || field->kind == FIELD_BLOB)
             (void)buf_printf(room, "%zu bytes", value.len);
         else
@@ -317,14 +317,14 @@ void record_diff(const struct record *before, const struct record *after, struct
         if (x == y || (x && y && strcmp(x, y) == 0)) continue;
         if (!both && !*(x ? x : y)) continue; /* an empty field of a record that comes or goes is not worth a line */
         if (!both && is_idle_mark(after->data ? after : before, f)) continue;
-        listener.on_change(listener.ctx, f->name, shown_text(before, f, x, listener.raw, &a),
-                           shown_text(after, f, y, listener.raw, &b));
+        listener.on_change(listener.ctx, f->name, shown_text(before, f, x, listener.style, &a),
+                           shown_text(after, f, y, listener.style, &b));
     }
     buf_done(&a);
     buf_done(&b);
 }
 
-int record_summary(const struct record *record, struct buf *ret) {
+int record_summary(const struct record *record, bool readable, struct buf *ret) {
 #define SUMMARY(number, name, fields, type, size, summary, ...) [number] = " " summary " ",
     static const char *const shown[] = {RECORDS(SUMMARY)};
 #undef SUMMARY
@@ -335,7 +335,7 @@ int record_summary(const struct record *record, struct buf *ret) {
         (void)snprintf(wanted, sizeof wanted, " %s ", f->name);
         if (!strstr(shown[record->kind], wanted)) continue;
         (void)buf_printf(ret, "%s%s=", separator, f->name);
-        if (!readable_field(record, f, ret)) value_text(f, &value, ret);
+        if (!readable || !readable_field(record, f, ret)) value_text(f, &value, ret);
         separator = " ";
     }
     return ret->failed ? ERR_LIMIT : 0;

@@ -11,6 +11,12 @@
 #include "base/err.h"
 #include "scheduler/state/state.h"
 
+enum record_style {
+    STYLE_EXACT,    /* numbers, and the length and checksum of bytes */
+    STYLE_BRIEF,    /* the same without checksums; scripts read this from a table in a pipe */
+    STYLE_READABLE, /* as readable.h writes them, for a terminal */
+};
+
 struct record {
     enum record_kind kind;
     uint64_t number;
@@ -34,14 +40,13 @@ void record_id(const struct record *record, struct buf *ret);
 /* Appends {"kind":"task","number":7,"record":{...}}. Mesos messages, which the state keeps as bytes, follow as JSON. */
 int record_json(const struct state *state, const struct record *record, struct buf *ret);
 /* Appends the most important fields in one line, for a table. */
-int record_summary(const struct record *record, struct buf *ret);
+int record_summary(const struct record *record, bool readable, struct buf *ret);
 
-/* Hashes of secrets and sealed values are always hidden. With `raw`, values have the form that programs rely on:
- * numbers, and the length and checksum of bytes. Otherwise they appear as readable.h writes them. */
+/* Hashes of secrets and sealed values are hidden in every style. */
 struct record_listener {
     void (*on_change)(void *ctx, const char *field, const char *before, const char *after);
     void *ctx;
-    bool raw;
+    enum record_style style;
 };
 /* Tells each field that differs. One of the records may be missing. `before` or `after` is NULL where the record or an
  * optional field is missing. Texts are borrowed. */

@@ -62,7 +62,8 @@ enum change { CHANGE_ADDED, CHANGE_CHANGED, CHANGE_REMOVED, CHANGES };
 struct diff {
     bool has_kinds, kinds[RECORD_LAST + 1];
     const char *object; /* NULL selects all */
-    bool folds;         /* bookkeeping appears only in the summary */
+    enum record_style style;
+    bool folds; /* bookkeeping appears only in the summary */
     uint64_t counts[RECORD_LAST + 1][CHANGES];
     enum output output;
     struct rows rows;
@@ -168,7 +169,7 @@ static void change_print(struct diff *d, const struct record *before, const stru
     buf_init(&id, TEXT_MAX);
     record_id(one, &id);
     record_changes_init(&changes);
-    record_diff(before, after, (struct record_listener){on_record_change, &changes, d->output != OUTPUT_TABLE});
+    record_diff(before, after, (struct record_listener){on_record_change, &changes, d->style});
     service_labels_apply(&d->labels, one->kind, &changes);
     Conclave__Tools__StateChange c = CONCLAVE__TOOLS__STATE_CHANGE__INIT;
     c.kind = (char *)(uintptr_t)record_kind_name(one->kind);
@@ -313,6 +314,8 @@ int state_diff_main(int argc, char **argv) {
     if (rc == 0 && kinds) rc = kinds_parse(kinds, &diff, &err);
     const bool on_terminal = o.output == OUTPUT_TABLE && print_width() != 0;
     diff.output = o.output;
+    diff.style = on_terminal ? STYLE_READABLE : STYLE_BRIEF;
+    if (o.output != OUTPUT_TABLE) diff.style = STYLE_EXACT;
     diff.folds = on_terminal && !all && !kinds;
     service_labels_init(&diff.labels);
     definitions_init(&diff.definitions);

@@ -37,7 +37,7 @@ static void table_record(const struct record *record, const char *id) {
     struct buf line;
     buf_init(&line, 2 * RECORD_TEXT_MAX);
     (void)buf_printf(&line, "%s  ", *id ? id : "-");
-    (void)record_summary(record, &line);
+    (void)record_summary(record, print_width() != 0, &line);
     (void)buf_append_byte(&line, '\0');
     int used = printf("%-10s #%-9" PRIu64 " ", record_kind_name(record->kind), record->number);
     print_line_end((size_t)used, line.failed ? id : (const char *)line.data);
@@ -73,7 +73,7 @@ static void on_field(void *ctx, const char *field, const char *before, const cha
 
 static void fields_print(struct record record) {
     printf("%s #%" PRIu64 "\n", record_kind_name(record.kind), record.number);
-    record_diff(&(struct record){0}, &record, (struct record_listener){on_field, &record, false});
+    record_diff(&(struct record){0}, &record, (struct record_listener){on_field, &record, STYLE_READABLE});
 }
 
 static bool on_record(void *ctx, enum record_kind kind, uint64_t number, const uint8_t *data, size_t len) {

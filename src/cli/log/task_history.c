@@ -87,7 +87,8 @@ static void changes_make(struct history *h, const struct watched *w, const struc
     else if (after.data)
         record_diff(
             &before, &after,
-            (struct record_listener){on_record_change, &h->changes, h->output != OUTPUT_TABLE || !print_width()});
+            (struct record_listener){on_record_change, &h->changes,
+                                     h->output == OUTPUT_TABLE && print_width() ? STYLE_READABLE : STYLE_EXACT});
 }
 
 static void event_table(const Conclave__Tools__TaskEvent *e) {
