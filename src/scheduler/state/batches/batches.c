@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Reads batches: their phases, their attempts, and what is due for them. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
