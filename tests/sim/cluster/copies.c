@@ -116,7 +116,8 @@ static void judge_due(struct cluster *c, const struct service *job) {
     all->next_due = run->due + COPIES_PERIOD_S;
 }
 
-/* A copy of a service at rest is lost only for a replacement, and a machine that has just returned gives none. */
+/* A copy of a service at rest is lost only for a replacement, and a machine that has just returned gives none.
+ * A stopped service changes its version without an update, so a steady one can still have an outdated copy. */
 static void judge_loss(struct cluster *c, const struct state *state, struct copy *copy, const struct task *task,
                        const struct slot *slot) {
     const struct service *service = state_service(state, slot->service);
@@ -129,7 +130,8 @@ static void judge_loss(struct cluster *c, const struct state *state, struct copy
         state_cluster_ms(state) < back_ms + state_config(state)->agent_timeout_ms)
         cluster_red(c, "not-awaited", "%s is replaced on a machine that has only just returned", copy->id);
     copy->awaited = !service->job && service->phase == SERVICE_STEADY && slot_wanted(service, slot) &&
-                    !phase_replaces(slot_phase(slot)) && slot_phase(slot) != SLOT_LEAVING && !task->kill_wanted;
+                    slot->version == service->version && !phase_replaces(slot_phase(slot)) &&
+                    slot_phase(slot) != SLOT_LEAVING && !task->kill_wanted;
 }
 
 static void judge_copy(struct cluster *c, const struct state *state, struct copy *copy, bool by_planner) {
