@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The clock of a master is ahead for a few seconds. Schedules resume when it is corrected."""
+"""The clock of a master is wrong for a few seconds. Schedules resume when it is corrected."""
 
 import os
 import time
+from datetime import datetime, timedelta
 
 import faketime
 from backup_targets import Directory, fast_restic
@@ -32,6 +33,31 @@ def test_a_job_resumes():
         faketime.clock_set(master, 0)
         until("the job runs again", lambda: "has a new run" in bed.text("events").partition("job tick resumes at")[2])
         assert not is_future(bed.json("job", "ls")[0]["next_due_wall_ms"])
+
+
+def test_a_time_in_the_log_is_doubted_only_beside_a_wrong_clock():
+    bed = Testbed(isolate("test_clock_jump_log") / "c")
+    [master] = bed.masters
+    faketime.clock_fake(master, 0)
+
+    def entries_after_a_write():
+        bed.cli("job", "run", "--name", f"j{time.monotonic_ns()}", "--cron", "0 0 29 2 *", "true")
+        return [row for row in bed.json("log", "ls") if "wall" in row]
+
+    def is_doubted_after(entry):
+        moment = datetime.fromisoformat(entry["wall"]) + timedelta(milliseconds=1)
+        return "clock was wrong" in bed.cli("state", "diff", moment.isoformat(timespec="milliseconds"), "now").stderr
+
+    with bed:
+        for _ in range(20):  # The lookup begins in the middle of the log, which must have the true time.
+            last_true = entries_after_a_write()[-1]
+        faketime.clock_set(master, -3600)
+        until("a wrong time", lambda: entries_after_a_write()[-1]["wall"] < last_true["wall"], pause=1)
+        entries = entries_after_a_write()
+        last_true = max(entries, key=lambda row: row["wall"])
+        until("6 s more", lambda: entries_after_a_write()[-1]["cluster_ms"] > last_true["cluster_ms"] + 6000, pause=2)
+        assert is_doubted_after(last_true)
+        assert not is_doubted_after(entries[5])
 
 
 def test_snapshots_and_backups_resume(monkeypatch):

@@ -3,11 +3,13 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cli/term/print.h"
 #include "cli/term/when.h"
 
-#define PROBE_ENTRIES 4 /* that are asked for at a time; few entries have no command */
+#define PROBE_ENTRIES  4    /* that are asked for at a time; few entries have no command */
+#define CLOCK_SLACK_MS 5000 /* by which the clocks of two leaders may differ without a warning */
 
 /* ---- reading ---- */
 
@@ -24,38 +26,69 @@ int moment_parse(const char *text, uint64_t now_wall_ms, struct moment *ret, str
 
 /* ---- looking up ---- */
 
+struct stamp {
+    uint64_t wall_ms, cluster_ms;
+};
+
 static bool on_probed(void *ctx, const struct log_item *item) {
-    if (item->command) *(uint64_t *)ctx = item->command->wall_ms;
+    if (item->command) *(struct stamp *)ctx = (struct stamp){item->command->wall_ms, item->command->cluster_ms};
     return !item->command;
 }
 
-/* Finds the time of the first command in entry `index` or behind it; UINT64_MAX if there is none. */
-static int time_at(struct log_source *source, uint64_t index, uint64_t *ret_ms, struct err *err) {
+/* Finds the times of the first command in entry `index` or behind it; wall_ms is UINT64_MAX if there is none. */
+static int stamp_at(struct log_source *source, uint64_t index, struct stamp *ret, struct err *err) {
     int rc = 0;
-    *ret_ms = UINT64_MAX;
-    for (; rc == 0 && *ret_ms == UINT64_MAX && index <= log_source_range(source)->last; index += PROBE_ENTRIES) {
+    *ret = (struct stamp){.wall_ms = UINT64_MAX};
+    for (; rc == 0 && ret->wall_ms == UINT64_MAX && index <= log_source_range(source)->last; index += PROBE_ENTRIES) {
         const struct log_filter filter = {.from = {.index = index, .whole = true},
                                           .to = {.index = index + PROBE_ENTRIES - 1, .whole = true}};
-        rc = log_source_walk(source, &filter, on_probed, ret_ms, err);
+        rc = log_source_walk(source, &filter, on_probed, ret, err);
     }
     return rc;
+}
+
+/* The range of cluster times in which a wall time lies. Cluster time never runs faster than real time, so each entry
+ * before that wall time gives an upper bound, and each later one a lower bound. */
+struct bounds {
+    int64_t earliest_ms, latest_ms;
+};
+
+/* Returns false if the entry's own time contradicts the bounds, which only a wrong clock explains. */
+static bool bounds_narrow(struct bounds *b, const struct stamp *entry, uint64_t wall_ms) {
+    const int64_t bound_ms = (int64_t)(entry->cluster_ms + wall_ms - entry->wall_ms);
+    if (entry->wall_ms < wall_ms) {
+        b->latest_ms = MIN(b->latest_ms, bound_ms);
+        return (int64_t)(entry->cluster_ms - CLOCK_SLACK_MS) <= b->latest_ms;
+    }
+    b->earliest_ms = MAX(b->earliest_ms, bound_ms);
+    return (int64_t)(entry->cluster_ms + CLOCK_SLACK_MS) >= b->earliest_ms;
 }
 
 /* Bisects for the first entry at or after `wall_ms`, and tells the time of that entry. */
 static int bisect(struct log_source *source, uint64_t wall_ms, uint64_t *ret_index, uint64_t *ret_ms, struct err *err) {
     uint64_t low = log_source_range(source)->first, high = log_source_range(source)->last + 1;
+    struct bounds bounds = {INT64_MIN, INT64_MAX};
+    bool is_doubtful = false;
+    char wall[32];
     *ret_ms = UINT64_MAX;
     while (wall_ms != UINT64_MAX && low < high) {
-        uint64_t middle = low + (high - low) / 2, found_ms;
-        int rc = time_at(source, middle, &found_ms, err);
+        uint64_t middle = low + (high - low) / 2;
+        struct stamp found;
+        int rc = stamp_at(source, middle, &found, err);
         if (rc) return rc;
-        if (found_ms < wall_ms) {
+        if (found.wall_ms != UINT64_MAX && !bounds_narrow(&bounds, &found, wall_ms)) is_doubtful = true;
+        if (found.wall_ms < wall_ms) {
             low = middle + 1;
         } else {
             high = middle;
-            *ret_ms = found_ms;
+            *ret_ms = found.wall_ms;
         }
     }
+    if (is_doubtful)
+        fprintf(stderr,
+                "conclave: warning: %s may select the wrong entry, because a leader's clock was wrong; use a position "
+                "from conclave log ls instead\n",
+                wall_text(wall_ms, wall));
     *ret_index = high;
     return 0;
 }

@@ -5,7 +5,8 @@
  *   2026-12-18, 2026-12-18T10:30:15.250       a time in UTC, unless an offset such as +01:00 follows
  *   now, 90m, 7d                              so long ago
  *
- * A time is looked up by the wall clocks of the leaders, so it is only as exact as they were. */
+ * A time is looked up by the wall clocks of the leaders, so it is only as exact as they were. A lookup that meets
+ * entries of a wrong clock prints a warning. */
 #ifndef CONCLAVE_CLI_LOG_MOMENT_H
 #define CONCLAVE_CLI_LOG_MOMENT_H
 
