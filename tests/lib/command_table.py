@@ -19,7 +19,7 @@ EXEMPT = {
         agent demand, maintenance ls, framework ls, role ls, role show, join-token ls, members ls, user ls, user show,
         audit, config get, hash, log ls, log tail, log grep, log stat, log export, log show, state show, state diff,
         snapshot ls, drill ls, drill show, backup ls, backup status, backup key, incidents, squeue, sacct, sinfo,
-        site ls, site show, proxy status, operation ls, operation show""",
+        site ls, site show, proxy status, operation ls, operation show, stats""",
     "It works on the files and processes of its own host.": """
         master, agent, clone reset, clone adopt, stop-tasks, upgrade convert, config check, log verify, login, logout,
         snapshot inspect, snapshot verify, snapshot restore, recover plan, recover apply,
