@@ -81,6 +81,10 @@ RUN_BY = {
             "set-cert '*.example.com' --dns-hook hook.sh",
         )
     },
+    "STATS.md": {
+        "conclave stats https://shop.example.com --since 10m": ("campaigns/usage_history.py", '"stats", f"https://'),
+        "conclave why shop-web --at 2027-01-09T02:53:30Z": ("integration/test_stats.py", '"why", "blog-web", "--at"'),
+    },
 }
 PROGRAMS = "conclave|apt|apt-get|curl|docker|export|scp|sed|ssh|sudo|systemctl|ufw"
 COMMAND_LINE = re.compile(rf"^(?:\$ |\w+# |(?:{PROGRAMS}) ).*", re.M)
