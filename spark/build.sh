@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # spark/build.sh jar FILE: builds the cluster manager for Spark 4. The same JDK always produces the same bytes.
 # spark/build.sh test: builds it, and runs its unit tests.
-# Both need Maven and JDK 17 or later, and treat javac's warnings as errors.
+# spark/build.sh fetch: only downloads the libraries, so that the other two need no network.
+# They need Maven and JDK 17 or later, and treat javac's warnings as errors.
 set -euo pipefail
 export LC_ALL=C
 umask 022
@@ -48,6 +49,7 @@ build() {
 }
 
 case ${1:-}:$# in
+fetch:1) fetch_libraries ;;
 jar:2)
     build
     mapfile -t files < <(find "$work/main" -type f -printf '%P\n' | sort)
@@ -61,5 +63,5 @@ test:1)
     java "${short_run[@]}" -cp "$work/test:$classpath" org.junit.platform.console.ConsoleLauncher execute \
         --scan-class-path "$work/test" --fail-if-no-tests --disable-banner --disable-ansi-colors
     ;;
-*) echo "usage: spark/build.sh jar FILE | test" >&2 && exit 64 ;;
+*) echo "usage: spark/build.sh jar FILE | test | fetch" >&2 && exit 64 ;;
 esac

@@ -26,6 +26,7 @@ asan-clusters) bash tools/dev/promtool.sh >/dev/null ;;
 clients) bash tests/clients/install.sh "${@/#/--client=}" ;;
 browser) bash tests/page/install.sh ;;
 java) python3 -B tests/java/libmesos.py --install ;;
+spark-libraries) bash spark/build.sh fetch ;;
 systemd-root) [ "$(id -u)" != 0 ] || PYTHONPATH=tests/lib python3 -B -c 'import systemd_host as s; s.debian_root()' ;;
 stack-host-root)
     [ "$(id -u)" != 0 ] || PYTHONPATH=tests/lib python3 -B -c 'import changing_host as c; c.stack_host_root()'

@@ -20,6 +20,7 @@ from source_rules import TOP
 LARGE = {
     "browser": re.compile(r"chromium"),
     "java": re.compile(r"^import jvm", re.M),
+    "spark-libraries": re.compile(r'"spark/build\.sh"'),
     "systemd-root": re.compile(r"\bdebian_root\("),
     "stack-host-root": re.compile(r"\bstack_host_root\("),
     "postgres": re.compile(r"^import postgres", re.M),
@@ -45,7 +46,7 @@ PACKAGES = {
     "integration": "integration", "clients": "clients", "jepsen": "jepsen", "hosts": "hosts",
     "system": "integration", "kernels": "integration",
     "browser": "browser", "java": "java", "systemd-root": "roots", "postgres": "roots", "firewalls": "roots",
-    "shop-images": "stacks", "stack-host-root": "roots", "client-root": "roots",
+    "shop-images": "stacks", "stack-host-root": "roots", "client-root": "roots", "spark-libraries": "java",
 }
 
 
