@@ -231,7 +231,8 @@ def configure_cluster(api, agent):
     api("createJoinToken", {"agent": True})
 
 
-def read_history(api, start):
+def read_history(api, start, agent):
+    api("getUsageHistory", agent=agent["id"], since_wall_ms=0, until_wall_ms=2**41, step_ms=31 * 86_400_000)
     api("streamEvents", follow=0, last=10000)
     assert api("diffState", **{"from": start})["changes"]
     api("createSnapshot", expect=202)
@@ -273,7 +274,7 @@ def test_the_responses_of_a_populated_cluster_match_their_schemas(cluster, tmp_p
     import_volume(api, agent)
     configure_sites(api, tmp_path)
     configure_cluster(api, agent)
-    read_history(api, start)
+    read_history(api, start, agent)
     api("getRecoveryPlan", expect=409)  # The cluster has no backup target.
     api("startDrill", {"kind": "leader"}, dry_run=1)
     api("getDrill", number=1, expect=404)
