@@ -84,7 +84,7 @@ def visitors(host: str, rounds: dict[str, int]) -> Iterator[dict[str, int]]:
 def snapshot_take(bed: Sites) -> None:
     """The file changes all the time, so the snapshot must copy all of it during the pause."""
     write = "dd if=/dev/urandom of=/data/rows bs=1M count=%d conv=notrunc"
-    bed.shell("paused-web", write % 900, timeout=300)
+    bed.shell("paused-web", write % 4000, timeout=600)
     loop = f"until [ -e /tmp/end ]; do {write % 1}; sleep 0.1; done"
     writer = bed.spawn("exec", "paused-web", "--", "sh", "-c", loop)
     bed.cli("volume", "snapshot", "paused_data", "--max-pause", "2m", timeout=300)
@@ -240,7 +240,7 @@ def test_the_cost_of_a_week():
         figures["whole_agent_percent"] = 100 * sum(used.values()) / 60
         figures["main_thread_percent"] = 100 * used[agent.pid] / 60
 
-        bed.cli("batch", "run", "--array", "1-300", "--wait", "--", "sleep", "1", timeout=600)
+        bed.cli("batch", "run", "--array", "1-300", "sleep 1", timeout=600)
         rows = bed.json("stats", "--since", "10m", "--limit", 9999)["consumers"]
         figures["series_of_300_tasks"] = sum(row["kind"] == "tasks" for row in rows)
     print(figures)
