@@ -82,7 +82,7 @@ def visitors(host: str, rounds: dict[str, int]) -> Iterator[dict[str, int]]:
 
 
 def snapshot_take(bed: Sites) -> None:
-    """The file changes all the time, so the snapshot must copy all of it during the pause."""
+    """The file changes all the time, so the snapshot must pause its writer."""
     write = "dd if=/dev/urandom of=/data/rows bs=1M count=%d conv=notrunc"
     bed.shell("paused-web", write % 4000, timeout=600)
     loop = f"until [ -e /tmp/end ]; do {write % 1}; sleep 0.1; done"

@@ -75,7 +75,7 @@ static void failures_find(struct inquiry *q) {
         if (!mark_overlaps(m, q->since_ms, q->until_ms) || m->is_unconfirmed) continue;
         if (m->kind == MARK_INCIDENT) cause_add(q, "incident", usage_text(q->c, "This was during %s", m->text));
         if (m->kind == MARK_GAP)
-            cause_add(q, "gap", usage_text(q->c, "A machine that serves it was down, or its agent was: %s", m->text));
+            cause_add(q, "gap", usage_text(q->c, "One of its machines or their agents was down: %s", m->text));
         if (m->kind == MARK_RESTART)
             cause_add(q, "restart", usage_text(q->c, "The service was restarted: %s", m->text));
     }
