@@ -62,6 +62,8 @@ conclave_pytest(test_address_handover ../containers/test_address_handover.py 600
 conclave_pytest(test_cloud_hooks ../containers/test_cloud_hooks.py 120)
 conclave_pytest(test_site_survival ../containers/test_site_survival.py 300)
 conclave_pytest(test_proxy ../containers/test_proxy.py 600)
+# A cloud hook must finish within 30 s, and its task gets little CPU beside other timed tests.
+set_tests_properties(test_proxy PROPERTIES LABELS "integration;timed")
 conclave_pytest(test_sites ../containers/test_sites.py 900)
 conclave_pytest(test_site_faults ../containers/test_site_faults.py 900)
 conclave_pytest(test_site_checks ../containers/test_site_checks.py 900)

@@ -17,16 +17,19 @@ fail() {
     exit 1
 }
 
-# request PATH CONDITION [CURL_OPTION...]: prints the response, which must be JSON that meets this jq condition.
+# request PATH FILTER [CURL_OPTION...]: sets `values` to the array that this jq filter makes of the response. Each
+# response gets only one jq process, because jq 1.6 is slow to start, and a busy host gives a task little CPU.
 request() {
-    local response status body code message name=${1%%\?*}
+    local response status body lines code message name=${1%%\?*}
     response=$(curl --silent --show-error --max-time 10 --write-out '%{http_code}' "${@:3}" \
         --header 'Content-Type: application/json' --header @<(echo "Authorization: Bearer $token") \
         "${HCLOUD_ENDPOINT%/}/$1" 2>&1) || fail "no response from the API for $name: ${response%%$'\n'*}"
     status=${response: -3} body=${response%???}
     if [[ $status == 2?? ]]; then
-        jq -ces "select(length == 1)[0] | select($2)" <<<"$body" 2>/dev/null ||
-            fail "$name returned an empty or invalid response (HTTP $status): check HCLOUD_ENDPOINT"
+        lines=$(jq -crs --arg floating "$floating_ip" --arg host "$host_address" "select(length == 1)[0] | $2 | .[]" \
+            <<<"$body" 2>/dev/null) || true
+        [[ $lines ]] || fail "$name returned an empty or invalid response (HTTP $status): check HCLOUD_ENDPOINT"
+        mapfile -t values <<<"$lines"
         return
     fi
     read -r code message < <(jq -r '.error | "\(.code) \(.message // "")"' <<<"$body" 2>/dev/null) || true
@@ -41,44 +44,42 @@ request() {
     esac
 }
 
-# find_by_address COLLECTION FIELD ADDRESS: prints the item that has the address in this field.
-find_by_address() {
-    local page=1 response item
+# find_item COLLECTION ADDRESS FILTER: sets `values` to what this jq filter makes of the item that it selects.
+find_item() {
+    local page=1
     while [[ $page != null ]]; do
         # The next page must be the following one, and an empty page must be the last, so that the loop ends.
-        response=$(request "$1?per_page=50&page=$page" ".meta.pagination.next_page as \$next | .$1 | arrays
-            | all(.id | type == \"number\") and (\$next == null or (length > 0 and \$next == $page + 1))")
-        item=$(jq -c --arg address "$3" "first(.$1[] | select($2? == \$address))" <<<"$response")
-        if [[ $item ]]; then
-            echo "$item"
-            return
-        fi
-        page=$(jq .meta.pagination.next_page <<<"$response")
+        request "$1?per_page=50&page=$page" ".meta.pagination.next_page as \$next | .$1 | arrays
+            | select(all(.id | type == \"number\") and (\$next == null or (length > 0 and \$next == $page + 1)))
+            | [\$next] + (first(.[] | $3) // [])"
+        page=${values[0]} values=("${values[@]:1}")
+        ((${#values[@]} == 0)) || return 0
     done
-    fail "$3 is not among the ${1/_ips/ IPs} in the token's project"
+    fail "$2 is not among the ${1/_ips/ IPs} in the token's project"
 }
 
 hash curl jq || fail "install curl and jq on this host"
 token=$(<"${FLOATING_SECRETS:-/run/secrets}/hetzner")
-floating=$(find_by_address floating_ips .ip "$floating_ip")
-server=$(find_by_address servers .public_net.ipv4.ip "$host_address" | jq .id)
-read -r id assigned <<<"$(jq -r '"\(.id) \(.server)"' <<<"$floating")"
+find_item floating_ips "$floating_ip" "select(.ip? == \$floating) | [.id, .server, {name}]"
+id=${values[0]} assigned=${values[1]} same_name=${values[2]}
+find_item servers "$host_address" "select(.public_net.ipv4.ip? == \$host) | [.id]"
+server=${values[0]}
 
 if $check; then
     # A read-only token passes every lookup, so the check writes the current name back.
-    request "floating_ips/$id" .floating_ip --request PUT --data "$(jq -c '{name}' <<<"$floating")" >/dev/null
+    request "floating_ips/$id" '[.floating_ip | objects]' --request PUT --data "$same_name"
     exit 0
 fi
 [[ $assigned != "$server" ]] || exit 0
 
-is_action='.action | (.id | type == "number") and (.status | type == "string")'
-action=$(request "floating_ips/$id/actions/assign" "$is_action" --data "{\"server\": $server}")
-action_id=$(jq .action.id <<<"$action")
-while status=$(jq -r .action.status <<<"$action") && [[ $status == running ]]; do
+action='.action | select((.id | type == "number") and (.status | type == "string"))
+    | [.id, .status, .error.message? // "status \(.status)"]'
+request "floating_ips/$id/actions/assign" "$action" --data "{\"server\": $server}"
+action_id=${values[0]}
+while [[ ${values[1]} == running ]]; do
     ((SECONDS < 25)) || fail "the API has not finished assigning $floating_ip: action $action_id is still running"
     sleep 1
-    action=$(request "actions/$action_id" "$is_action")
+    request "actions/$action_id" "$action"
 done
-[[ $status == success ]] ||
-    fail "cannot assign $floating_ip: $(jq -r '.action | .error.message? // "status \(.status)"' <<<"$action")"
+[[ ${values[1]} == success ]] || fail "cannot assign $floating_ip: ${values[*]:2}"
 echo "hetzner: assigned $floating_ip to server $server"

@@ -17,18 +17,19 @@ fail() {
     exit 1
 }
 
-# request API URL CONDITION [CURL_OPTION...]: sets `headers` and `body`, which must be JSON that meets this jq
-# condition.
+# request API URL FILTER [CURL_OPTION...]: sets `headers`, and `values` to the array that this jq filter makes of the
+# body. Each response gets only one jq process, because jq 1.6 is slow to start, and a busy host gives a task little CPU.
 request() {
-    local api="the $1 API" response status message
+    local api="the $1 API" response status body lines message
     response=$(curl --silent --show-error --max-time 10 --include --write-out '%{http_code}' \
         --header 'Content-Type: application/json' "${@:4}" "$2" 2>&1) ||
         fail "no response from $api: $(grep -ao -m 1 'curl: .*' <<<"$response")"
     status=${response: -3} response=${response%???}
     headers=${response%$'\r\n\r\n'*} body=${response##*$'\r\n\r\n'}
     if [[ $status == 2?? ]]; then
-        jq -es "select(length == 1)[0] | $3" <<<"$body" &>/dev/null ||
-            fail "$api returned an empty or invalid response (HTTP $status)"
+        lines=$(jq -crs --arg host "$host_address" "select(length == 1)[0] | $3 | .[]" <<<"$body" 2>/dev/null) || true
+        [[ $lines ]] || fail "$api returned an empty or invalid response (HTTP $status)"
+        mapfile -t values <<<"$lines"
         return
     fi
     message=$(jq -r '(.NeutronError // .error).message // empty' <<<"$body" 2>/dev/null) || true
@@ -41,7 +42,7 @@ request() {
     esac
 }
 
-# network PATH CONDITION [CURL_OPTION...]
+# network PATH FILTER [CURL_OPTION...]
 network() { request Networking "$endpoint/v2.0/$1" "$2" --header @<(echo "X-Auth-Token: $token") "${@:3}"; }
 
 hash curl jq || fail "install curl and jq on this host"
@@ -49,30 +50,34 @@ identity=${OS_AUTH_URL%/}
 login=$(jq -n --rawfile secret "${FLOATING_SECRETS:-/run/secrets}/openstack" '{auth: {identity: {
     methods: ["application_credential"],
     application_credential: {id: env.OS_APPLICATION_CREDENTIAL_ID, secret: ($secret | rtrimstr("\n"))}}}}')
-request Identity "${identity%/v3}/v3/auth/tokens" '.token.catalog | arrays' --data @<(echo "$login")
+# shellcheck disable=SC2016 # The variables belong to jq.
+request Identity "${identity%/v3}/v3/auth/tokens" '(env.OS_REGION_NAME // "") as $region
+    | .token | select(.catalog | arrays) | [[.roles[]?.name] == ["reader"]] +
+        [.catalog[] | select(.type == "network") | .endpoints[]
+        | select(.interface == "public" and ($region == "" or .region_id == $region))
+        | .url | rtrimstr("/") | rtrimstr("/v2.0")]' --data @<(echo "$login")
 token=$(tr -d '\r' <<<"$headers" | awk 'tolower($1) == "x-subject-token:" { print $2 }')
 [[ $token ]] || fail "the response of the Identity API has no X-Subject-Token header"
 # A read-only credential passes every lookup.
-if $check && jq -e '[.token.roles[]?.name] == ["reader"]' <<<"$body" >/dev/null; then
+if $check && [[ ${values[0]} == true ]]; then
     fail "the application credential has only the reader role: create one with the member role"
 fi
-endpoint=$(jq -er '(env.OS_REGION_NAME // "") as $region
-    | [.token.catalog[] | select(.type == "network") | .endpoints[]
-        | select(.interface == "public" and ($region == "" or .region_id == $region))]
-    | select(length == 1)[0].url | rtrimstr("/") | rtrimstr("/v2.0")' <<<"$body") ||
-    fail "expected one public network endpoint in the service catalog: check OS_REGION_NAME"
+((${#values[@]} == 2)) || fail "expected one public network endpoint in the service catalog: check OS_REGION_NAME"
+endpoint=${values[1]}
 
 # Several networks in a project can use the same fixed address, so the MAC address identifies the port.
-mac=$(ip -json link show dev "$interface" | jq -r '.[0].address')
-network "ports?mac_address=$mac" '.ports | arrays | all(.id)'
-port=$(jq -er '.ports | select(length == 1)[0].id' <<<"$body") ||
-    fail "cannot find the port of $interface ($mac) in the credential's project"
-network "floatingips?floating_ip_address=$floating_ip" '.floatingips | arrays | all(.id)'
-floating=$(jq -e '.floatingips[0]' <<<"$body") ||
-    fail "cannot find the floating IP $floating_ip in the credential's project"
-if $check; then exit 0; fi
-[[ $(jq -r .port_id <<<"$floating") != "$port" ]] || exit 0
+[[ $(ip -oneline link show dev "$interface") =~ \ link/[a-z]+\ ([0-9a-f:]+) ]] || fail "$interface has no MAC address"
+mac=${BASH_REMATCH[1]}
+# shellcheck disable=SC2016 # The variable belongs to jq.
+network "ports?mac_address=$mac" '.ports | arrays | select(all(.id))
+    | [length, .[0].id, {floatingip: {port_id: .[0].id, fixed_ip_address: $host}}]'
+[[ ${values[0]} == 1 ]] || fail "cannot find the port of $interface ($mac) in the credential's project"
+port=${values[1]} change=${values[2]}
 
-change=$(jq -n --arg port "$port" --arg ip "$host_address" '{floatingip: {port_id: $port, fixed_ip_address: $ip}}')
-network "floatingips/$(jq -r .id <<<"$floating")" .floatingip --request PUT --data "$change"
+network "floatingips?floating_ip_address=$floating_ip" \
+    '.floatingips | arrays | select(all(.id)) | [length, .[0].port_id, .[0].id]'
+[[ ${values[0]} != 0 ]] || fail "cannot find the floating IP $floating_ip in the credential's project"
+if $check || [[ ${values[1]} == "$port" ]]; then exit 0; fi
+
+network "floatingips/${values[2]}" '[.floatingip | objects]' --request PUT --data "$change"
 echo "openstack: associated $floating_ip with port $port"
