@@ -14,6 +14,7 @@ from programs import Program
 from selection import TABLE, Table
 
 BUDGET_S = 52 * 60      # CI has 90 minutes, and its machines can be much slower than recorded.
+FILL_S = 48 * 60        # A full budget can take 83 minutes, so optional programs do not use the last of it.
 DEFAULT_BUDGET_S = 12 * 60      # For ./dev test in a fresh clone, without downloads.
 
 
@@ -60,7 +61,7 @@ class Budget:
         kept = {one for one in self.required if one in selected or one.area in areas}
         kept |= selected & (self._always | self.due(self.turn))
         paid = self.steps(kept)
-        remaining = BUDGET_S - self.seconds(paid)
+        remaining = FILL_S - self.seconds(paid)
         for program in self._by_priority(selected - kept, set(changed)):
             steps = self._own_steps(program) - paid
             if self.seconds(steps) <= remaining:

@@ -66,7 +66,7 @@ def test_the_manual_states_the_length_of_the_rotation():
 
 def test_changed_tests_and_programs_without_a_cost_come_first(budget, monkeypatch):
     longest = max(budget.seconds(budget.steps(budget.required | budget.due(turn))) for turn in range(rotation.TURNS))
-    monkeypatch.setattr("budget.BUDGET_S", longest + 120)
+    monkeypatch.setattr("budget.FILL_S", longest + 120)
     del budget.recorded["integration/test_networks"]
     changed = {"tests/containers/test_stacks.py", "tests/unit/test_store_damage.c", "tests/lib/cluster.py"}
     preferred = {"integration/test_networks", "integration/test_stacks", "asan/test_store_damage"}
