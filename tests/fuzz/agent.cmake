@@ -6,6 +6,7 @@ conclave_fuzzer(fuzz_volume_files SOURCES fuzz_volume_files.c LIBS conclave_volu
 conclave_fuzzer(fuzz_replica_files SOURCES fuzz_replica_files.c LIBS conclave_replica_common)
 conclave_fuzzer(fuzz_runtime_exec SOURCES fuzz_runtime_exec.c LIBS conclave_agent_shim)
 conclave_fuzzer(fuzz_proc_lines SOURCES fuzz_proc_lines.c LIBS conclave_agent_shortages)
+conclave_fuzzer(fuzz_os_release SOURCES fuzz_os_release.c LIBS conclave_agent_api)
 conclave_fuzzer(fuzz_gpus SOURCES fuzz_gpus.c LIBS conclave_agent_task)
 conclave_fuzzer(fuzz_tcp_listeners SOURCES fuzz_tcp_listeners.c LIBS conclave_agent_task)
 conclave_fuzzer(fuzz_usage_history SOURCES fuzz_usage_history.c LIBS conclave_agent_history)

@@ -4,6 +4,7 @@
 import json
 import os
 import pathlib
+import platform
 import sys
 import tarfile
 
@@ -43,11 +44,21 @@ class Doctor:
         return [request(host, "GET", path)[0] for path in ("/health", "/ready") for host in hosts]
 
     def a_sound_cluster_passes_every_check(self) -> None:
+        wait_until("the agent", 60, lambda: "1 agents responded" in self._cluster.conclave("doctor").stdout)
         wait_until("no problem", 30, lambda: not self._problems("doctor"))
         said = self._cluster.conclave("doctor").stdout
         check("clocks on 4 hosts are synchronized" in said and "3 masters and 1 agents responded" in said and "GiB free" in said, said)
         check("nothing is left to upgrade: all masters and agents run" in self._cluster.conclave("upgrade", "check").stdout, "there is a step to take")
         wait_until("all are ready", 30, lambda: self._probes() == [200] * 4)
+
+    def the_table_of_features_is_the_one_in_the_manual(self) -> None:
+        table = self._cluster.conclave("doctor", "--features").stdout
+        check(f"```text\n{table}```" in (TOP / "docs/INSTALL.md").read_text(), f"docs/INSTALL.md lacks:\n{table}")
+        cells = json.loads(self._cluster.conclave("doctor", "--features", "--json").stdout)
+        equal(sum(cell["support"] == "tested" for cell in cells), table.count("  tested"), "tested cells")
+        equal(self._cluster.conclave("doctor", "--features", "--scrub").returncode, 64, "status with --scrub")
+        label = f'os_info{{id="{platform.freedesktop_os_release()["ID"]}",'
+        check(any(label in text for text in self._bundle("system.tar.gz").values()), f"no agent reports {label}")
 
     def a_bundle_has_the_cluster_but_no_command_or_environment(self) -> None:
         self._cluster.conclave("run", "--name", "shop", "--env", f"KEY={PLANTED}", "--label", f"key={PLANTED}", f"echo {PLANTED}; sleep 600")

@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/api/os_release.h"
+#include "base/array.h"
 #include "wire/failover.h"
 
 #define MASTERS 3
@@ -175,6 +177,37 @@ static void drbd_9_in_its_compatibility_mode_is_untested(void **state) {
     assert_finds(0, "agent nine has DRBD 9.3 in its 8.4 compatibility mode, which is untested");
 }
 
+static void distributions_are_matched_by_their_os_release(void **state) {
+    static const struct {
+        const char *file, *note;
+    } hosts[] = {
+        {"VERSION_ID=\"12\"\nVERSION_CODENAME=bookworm\nID=debian\n", NULL},
+        {"VERSION_CODENAME=forky\nID=debian", NULL},
+        {"VERSION_ID=\"22.04\"\nID=ubuntu\nID_LIKE=debian\n",
+         "Ubuntu 22.04, whose default packages may not support: certificates, backups, replication, drills\n"},
+        {"ID='rocky'\n\nVERSION_ID=\"10.1\"\nPLATFORM_ID=\"platform:el10\"\n", "agent a and 1 more run RHEL 10,"},
+        {"ID=ubuntu\nVERSION_ID=\"24.10\"\n", "a distribution that is untested"},
+        {"ID=arch\n", "a distribution that is untested"},
+        {"ID=\"deb\\\"ian\"\nVERSION_ID=12\n", NULL},
+    };
+    char metrics[128];
+    (void)state;
+    survey.nodes[MASTERS] = survey.nodes[MASTERS + 1] = (struct surveyed){.name = "agent a", .metrics = metrics};
+    survey.count += 2;
+    for (size_t i = 0; i < ARRAY_SIZE(hosts); i++) {
+        struct os_release os;
+        struct findings found;
+        os_release_parse(hosts[i].file, &os);
+        (void)snprintf(metrics, sizeof metrics, "\nconclave_agent_os_info{id=\"%s\",version=\"%s\"} 1\n", os.id,
+                       os.version);
+        findings_make(doctor_checks, &survey, OUTPUT_TABLE, &found);
+        assert_int_equal(buf_append_byte(&found.text, '\0'), 0);
+        assert_int_equal(strstr((const char *)found.text.data, "--features") != NULL, hosts[i].note != NULL);
+        buf_done(&found.text);
+        if (hosts[i].note) assert_finds(0, hosts[i].note);
+    }
+}
+
 static void odd_answers_are_harmless(void **state) {
     (void)state;
     survey.nodes[0].metrics = "process_max_fds nan\nconclave_clock_seconds \n7\nconclave_disk_free_bytes 1";
@@ -195,6 +228,7 @@ int main(void) {
         cmocka_unit_test_setup(a_host_on_which_drbd_can_hang_is_a_problem, sound_cluster),
         cmocka_unit_test_setup(drbd_9_in_its_compatibility_mode_is_untested, sound_cluster),
         cmocka_unit_test_setup(an_unsupported_drbd_version_is_named, sound_cluster),
+        cmocka_unit_test_setup(distributions_are_matched_by_their_os_release, sound_cluster),
         cmocka_unit_test_setup(odd_answers_are_harmless, sound_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,13 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/api/os_release.h"
 #include "agent/volumes/volumes.h"
 #include "base/clock.h"
 #include "base/process_usage.h"
 #include "wire/prometheus.h"
 
 #define PREFIX     "conclave_agent_"
-#define NAME_BYTES 64 /* of a metric with its label, behind the prefix */
+#define NAME_BYTES 80 /* of a metric with its label, behind the prefix */
 
 /* `name` is without the prefix, which all metrics of an agent share. */
 static void put(struct buf *out, const char *name, const char *type, const char *help, uint64_t value) {
@@ -124,6 +125,13 @@ static void metrics_controllers(struct buf *out, const struct tasks_scope *scope
     }
 }
 
+static void metrics_os(struct buf *out) {
+    const struct os_release *os = os_release_of_host();
+    char name[NAME_BYTES];
+    (void)snprintf(name, sizeof name, "os_info{id=\"%s\",version=\"%s\"}", os->id, os->version);
+    put(out, name, "gauge", "always 1; the labels identify the host's distribution", 1);
+}
+
 /* The names under which 5b80e55 told what other metrics tell today. */
 static void metrics_former(struct buf *out, const struct agent_api_options *o) {
     const struct latency *starts = &engine_task_stats(o->engine)->starts;
@@ -155,6 +163,7 @@ void metrics_write(const struct agent_api_options *o, struct buf *ret) {
     metrics_tasks(ret, o->engine);
     metrics_alarms(ret, engine_room(o->engine));
     metrics_controllers(ret, o->scope);
+    metrics_os(ret);
     metrics_former(ret, o);
     process_usage(&usage);
     prometheus_put_process(ret, &usage, o->started_wall_ms);

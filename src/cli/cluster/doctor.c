@@ -6,6 +6,7 @@
 
 #include "base/version.h"
 #include "cli/cluster/controllers.h"
+#include "cli/cluster/distributions.h"
 #include "cli/cluster/survival.h"
 #include "wire/prometheus.h"
 
@@ -279,23 +280,12 @@ static void replicas_check(const struct survey *s, struct findings *f) {
 }
 
 const struct check doctor_checks[] = {
-    {"alarms", alarms_check},
-    {"clocks", clocks_check},
-    {"fsync", fsync_check},
-    {"failover", failover_check},
-    {"zones", doctor_zones},
-    {"space", disk_check},
-    {"network", ports_check},
-    {"tunnel", doctor_encryption},
-    {"versions", doctor_versions},
-    {"limits", limits_check},
-    {"cgroups", cgroups_check},
-    {"public", doctor_public_ports},
-    {"drbd", replicas_check},
-    {"sites", doctor_sites},
-    {"ipv6", doctor_ipv6},
-    {"backups", doctor_backups},
-    {0},
+    {"alarms", alarms_check},        {"clocks", clocks_check},      {"fsync", fsync_check},
+    {"failover", failover_check},    {"zones", doctor_zones},       {"space", disk_check},
+    {"network", ports_check},        {"tunnel", doctor_encryption}, {"versions", doctor_versions},
+    {"system", distributions_check}, {"limits", limits_check},      {"cgroups", cgroups_check},
+    {"public", doctor_public_ports}, {"drbd", replicas_check},      {"sites", doctor_sites},
+    {"ipv6", doctor_ipv6},           {"backups", doctor_backups},   {0},
 };
 
 static const struct check scrub_checks[] = {{"scrub", doctor_scrub}, {0}};
@@ -308,7 +298,7 @@ int doctor_main(int argc, char **argv) {
     struct options o = {0};
     const char *machine = NULL;
     struct flag_list zones = {0}; /* A list ignores CONCLAVE_ZONE, which names the zone of this host. */
-    bool survives = false, scrub = false;
+    bool survives = false, scrub = false, features = false;
     const struct flag table[] = {
         {"survives", FLAG_BOOL, &survives, 0, 0, false, "",
          "report the impact of a single machine failure instead of running the checks"},
@@ -317,13 +307,21 @@ int doctor_main(int argc, char **argv) {
         {"zone", FLAG_LIST, &zones, 1, 63, false, "ZONE", "with --survives, simulate the failure of this entire zone"},
         {"scrub", FLAG_BOOL, &scrub,
          .help = "verify and repair the files of every master instead of running the checks"},
+        {"features", FLAG_BOOL, &features,
+         .help = "list the features that each Linux distribution supports instead of running the checks"},
         OPTION_FLAGS(o),
         {0}};
     struct err err = {0};
     int rest, code;
     if (options_parse(table, &o, argc, argv, &rest, &code)) return code;
     const char *zone = zones.count ? zones.items[0] : NULL;
-    if (zones.count > 1 || (machine && zone))
+    if (features && !scrub && !survives && !machine && !zone) {
+        distributions_print(o.output);
+        return 0;
+    }
+    if (features)
+        (void)err_set(&err, ERR_INVALID, "--features cannot be combined with --scrub, --survives, --machine or --zone");
+    else if (zones.count > 1 || (machine && zone))
         (void)err_set(&err, ERR_INVALID, "only one --machine or --zone can be specified");
     else if (scrub && (survives || machine || zone))
         (void)err_set(&err, ERR_INVALID, "--scrub cannot be combined with --survives, --machine or --zone");
