@@ -92,8 +92,8 @@ static int joins_print(const struct options *o, struct arena *arena, struct err 
     printf("\nA cluster with three masters tolerates one failure. To install the package and join,\nrun one of these "
            "commands as root on each of two more hosts within 24 hours:\n");
     for (int i = 0; i < MORE_MASTERS; i++)
-        printf("  CONCLAVE_JOIN='%s %s' apt-get install -y --reinstall ./conclave.deb\n", tokens[i]->host,
-               tokens[i]->token);
+        printf("  CONCLAVE_JOIN='%s %s' apt-get install -y --reinstall --install-recommends ./conclave.deb\n",
+               tokens[i]->host, tokens[i]->token);
     printf("If the package is already installed, run this instead:\n");
     for (int i = 0; i < MORE_MASTERS; i++)
         printf("  conclave join %s %s\n", tokens[i]->host, tokens[i]->token);

@@ -42,7 +42,7 @@ static const char *const script[] = {
     "        ln -f package conclave.deb",
     "        dpkg --configure -a",
     "        apt-get -q update",
-    "        apt-get -qy -o DPkg::Lock::Timeout=300 install ./conclave.deb",
+    "        apt-get -qy -o DPkg::Lock::Timeout=300 --install-recommends install ./conclave.deb",
     "    elif [ \"$(od -An -N4 -tx1 package)\" = ' ed ab ee db' ]; then",
     "        ln -f package conclave.rpm",
     "        dnf -y install ./conclave.rpm",
