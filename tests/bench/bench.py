@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|output|deployment|batch|inputs|nomad|swarm|headline: measures Conclave beside etcd, Nomad and Swarm on this machine's disk; see docs/internals/CAMPAIGNS.md.
+"""bench.py commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|output|deployment|batch|inputs|nomad|swarm|headline: measures Conclave beside etcd, Nomad, Swarm and Kubernetes on this machine's disk; see docs/internals/CAMPAIGNS.md.
 
 Exit 0: measured. Exit 1: could not run, or a correctness counter is not 0.
 """
@@ -41,7 +41,8 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--standing", type=int, default=commit.STANDING_TASKS, help="commit: tasks standing in the state")
     parser.add_argument("--copies", type=int, default=150, help="nomad, headline: of the service (150, for which Nomad needs about 8 GB)")
     parser.add_argument("--nomad", type=os.path.abspath, metavar="BINARY", help="nomad, headline: this program, instead of one that micromamba fetches")
-    parser.add_argument("--cases", default="*", metavar="PATTERN,...", help="inputs: only the cases with these names")
+    parser.add_argument("--cases", default="*", metavar="PATTERN,...", help="inputs, swarm: only the cases with these names")
+    parser.add_argument("--peers", default="*", metavar="NAME,...", help="swarm: only these of swarm and kubernetes")
     parser.add_argument("--only", choices=PEERS, help="measure one cluster alone")
     parser.add_argument("--dir", type=os.path.abspath, default=str(TOP / "build" / "bench"), help="where the data goes: a directory on a disk")
     parser.add_argument("--against", metavar="BINARY|COMMIT", help="start, commit, output, deployment, snapshot, nomad, headline: another program or a release, in turns with ours")

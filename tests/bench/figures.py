@@ -37,7 +37,8 @@ class Printer:
             print(json.dumps(row), flush=True)
             return
         numbers = "  ".join(f"{key} {row[key]}" for key in ("min", "p50", "p90", "p99", "max") if row["n"])
-        facts = "  ".join(f"{key} {row[key]}" for key in ("ratio", "syncs", "lost", "doubled", "restarted") if row[key])
+        shown = "ratio", "ratio_kubernetes", "syncs", "lost", "doubled", "restarted"
+        facts = "  ".join(f"{key} {row[key]}" for key in shown if row.get(key))
         print(f"{metric:24} {unit:10} n {row['n']} (+{invalid} invalid)  {numbers}  {facts}  "
               f"[{peer} {timers}, other work {row['other_cpu']} CPUs]", flush=True)
 

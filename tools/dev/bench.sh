@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# ./dev bench commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|output|deployment|batch|inputs|nomad|swarm|headline [--json] [ARG...]: figures beside etcd, Nomad and Swarm, on this machine's disk; tests/bench/bench.py.
+# ./dev bench commit|failover|snapshot|reads|catchup|soak|handover|start|page|access|volume|logs|output|deployment|batch|inputs|nomad|swarm|headline [--json] [ARG...]: figures beside etcd, Nomad, Swarm and Kubernetes, on this machine's disk; tests/bench/bench.py.
 set -euo pipefail
 source "$CONCLAVE_TOP/tools/dev/lib.sh"
 bash tools/dev/deps.sh build unit bench

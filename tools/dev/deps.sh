@@ -59,7 +59,7 @@ packages_of() {
     traefik) echo python3-pytest openssl ;;
     tunnel) echo python3-pytest iperf3 wireguard-go wireguard-tools ;;
     jepsen) echo ca-certificates iproute2 nftables procps util-linux mount e2fsprogs xfsprogs strace ;;
-    bench) echo chromium etcd-server nghttp2-client curl util-linux procps git ;;
+    bench) echo chromium etcd-server nghttp2-client curl util-linux procps git openssl ;;
     slurm) echo slurmctld slurmd slurm-client munge slurm-wlm-basic-plugins ;;
     java) echo openjdk-17-jdk-headless maven ca-certificates binutils openssl iproute2 procps util-linux ;;
     releases) echo libsmartcols-dev lz4 procps iproute2 git ;; # to build and run 5b80e55
