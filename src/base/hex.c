@@ -2,22 +2,25 @@
 #include "base/hex.h"
 
 #include <stddef.h>
-#include <stdio.h>
 #include <string.h>
 
+static const char hex_digits[] = "0123456789abcdef";
+
 void hex16_text(const uint8_t bytes[16], char ret[33]) {
-    for (unsigned i = 0; i < 16; i++)
-        (void)snprintf(ret + (size_t)2 * i, 3, "%02x", bytes[i]);
+    for (size_t i = 0; i < 16; i++) {
+        ret[2 * i] = hex_digits[bytes[i] >> 4];
+        ret[2 * i + 1] = hex_digits[bytes[i] & 15];
+    }
+    ret[32] = '\0';
 }
 
 bool hex16_parse(const char *text, uint8_t ret[16]) {
-    static const char digits[] = "0123456789abcdef";
     uint8_t bytes[16];
     if (strlen(text) != 32) return false;
     for (unsigned i = 0; i < 16; i++) {
-        const char *hi = strchr(digits, text[2 * i]), *lo = strchr(digits, text[2 * i + 1]);
+        const char *hi = strchr(hex_digits, text[2 * i]), *lo = strchr(hex_digits, text[2 * i + 1]);
         if (!hi || !lo) return false;
-        bytes[i] = (uint8_t)((hi - digits) << 4 | (lo - digits));
+        bytes[i] = (uint8_t)((hi - hex_digits) << 4 | (lo - hex_digits));
     }
     memcpy(ret, bytes, 16);
     return true;

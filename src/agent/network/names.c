@@ -288,11 +288,15 @@ bool names_resolve(const struct topology *p, const Attachment *copy, const char 
     return known;
 }
 
+static bool first_name_qualify(const struct place *at, const struct derived *derived, char ret[NAMES_BYTES]) {
+    return derived->count && name_make(ret, "%s.%.*s", derived->names[0], at->network_len, at->network);
+}
+
 /* As in Docker it is the container's name on that network. The name must lead back, so one that yields has another. */
 static bool copy_reverse(const struct place *at, const Copy *c, char ret[NAMES_BYTES]) {
     struct derived derived;
     copy_names_derive(at->service, c, !c->yields, &derived);
-    return derived.count && name_make(ret, "%s.%.*s", derived.names[0], at->network_len, at->network);
+    return first_name_qualify(at, &derived, ret);
 }
 
 bool names_reverse(const struct topology *p, const Attachment *copy, uint32_t address, char ret[NAMES_BYTES]) {
@@ -332,7 +336,8 @@ static void name_print(struct printing *to, const char *name) {
     map_put(&to->seen, hash, hash);
     if (!to->address) return;
     if (!to->begun) (void)buf_printf(to->out, IPV4_FORMAT, IPV4_PARTS(to->address));
-    (void)buf_printf(to->out, " %s", name);
+    (void)buf_append_byte(to->out, ' ');
+    (void)buf_append_str(to->out, name);
     to->begun = true;
 }
 
@@ -357,8 +362,9 @@ static void copy_print(struct printing *to, const struct place *at, const Copy *
     struct derived derived;
     char name[NAMES_BYTES];
     line_begin(to, c->address);
-    if (copy_reverse(at, c, name)) name_print(to, name);
     copy_names_derive(at->service, c, true, &derived);
+    /* Every hosts file has a line for every copy, so the names are derived only once where possible. */
+    if (c->yields ? copy_reverse(at, c, name) : first_name_qualify(at, &derived, name)) name_print(to, name);
     for (size_t i = 0; i < derived.count; i++)
         name_print(to, derived.names[i]);
     for (size_t i = 0; i < c->n_names; i++)
