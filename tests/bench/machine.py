@@ -34,15 +34,15 @@ def file_system(where: str) -> str:
     return f"{kind} on {source.strip()}"
 
 
-def cpu_seconds(pids: list) -> float:
-    """CPU time used so far by living processes; one that has ended counts nothing."""
+def cpu_seconds(pids: list, reaped: bool = False) -> float:
+    """CPU time used so far by living processes. With `reaped`, it includes the children that they have waited for."""
     total = 0.0
     for pid in pids:
         try:
             fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
         except (FileNotFoundError, ProcessLookupError):
             continue
-        total += (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        total += sum(map(int, fields[11:15 if reaped else 13])) / os.sysconf("SC_CLK_TCK")
     return total
 
 
@@ -58,14 +58,16 @@ def _own_seconds() -> float:
 
 class Meter:
     """From its making to stop(): how many CPUs work used that is neither the cluster's nor this bench's.
-    For a cluster that starts processes meanwhile, `pids` is a function that lists them."""
+    For a cluster that starts processes meanwhile, `pids` is a function that lists them. If many of those end
+    meanwhile, such as container runtimes, `reaped` counts them as the cluster's too."""
 
-    def __init__(self, pids=()):
+    def __init__(self, pids=(), reaped: bool = False):
+        self._reaped = reaped
         self._pids = pids if callable(pids) else lambda fixed=tuple(pids): fixed
-        self._begin = (time.monotonic(), busy_seconds(), _own_seconds(), cpu_seconds(self._pids()))
+        self._begin = (time.monotonic(), busy_seconds(), _own_seconds(), cpu_seconds(self._pids(), reaped))
 
     def stop(self) -> float:
-        now = (time.monotonic(), busy_seconds(), _own_seconds(), cpu_seconds(self._pids()))
+        now = (time.monotonic(), busy_seconds(), _own_seconds(), cpu_seconds(self._pids(), self._reaped))
         elapsed, busy, own, cluster = (after - before for after, before in zip(now, self._begin))
         # A member that ended takes its CPU time out of sight; that never makes other work negative.
         return max(0.0, busy - own - max(0.0, cluster)) / max(elapsed, 1e-3)

@@ -100,7 +100,7 @@ class Run:
 
     def measure_start(self) -> None:
         wait_for_quiet([], timeout_s=3)
-        meter = Meter(offspring.pids)
+        meter = Meter(offspring.pids, reaped=True)
         self.figures["start_s"] = self._deploy(LARGE)
         self.figures["other_cpu"] = meter.stop()
         time.sleep(MEMORY_DELAY_S)
