@@ -34,15 +34,15 @@ def file_system(where: str) -> str:
     return f"{kind} on {source.strip()}"
 
 
-def cpu_seconds(pids: list, reaped: bool = False) -> float:
-    """CPU time used so far by living processes. With `reaped`, it includes the children that they have waited for."""
+def cpu_seconds(pids: list) -> float:
+    """CPU time used so far by living processes; one that has ended counts nothing."""
     total = 0.0
     for pid in pids:
         try:
             fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
         except (FileNotFoundError, ProcessLookupError):
             continue
-        total += sum(map(int, fields[11:15 if reaped else 13])) / os.sysconf("SC_CLK_TCK")
+        total += (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
     return total
 
 
@@ -58,19 +58,36 @@ def _own_seconds() -> float:
 
 class Meter:
     """From its making to stop(): how many CPUs work used that is neither the cluster's nor this bench's.
-    For a cluster that starts processes meanwhile, `pids` is a function that lists them. If many of those end
-    meanwhile, such as container runtimes, `reaped` counts them as the cluster's too."""
+    For a cluster that starts processes meanwhile, `pids` is a function that lists them."""
 
-    def __init__(self, pids=(), reaped: bool = False):
-        self._reaped = reaped
+    def __init__(self, pids=()):
         self._pids = pids if callable(pids) else lambda fixed=tuple(pids): fixed
-        self._begin = (time.monotonic(), busy_seconds(), _own_seconds(), cpu_seconds(self._pids(), reaped))
+        self._begin = (time.monotonic(), busy_seconds(), _own_seconds(), cpu_seconds(self._pids()))
 
     def stop(self) -> float:
-        now = (time.monotonic(), busy_seconds(), _own_seconds(), cpu_seconds(self._pids(), self._reaped))
+        now = (time.monotonic(), busy_seconds(), _own_seconds(), cpu_seconds(self._pids()))
         elapsed, busy, own, cluster = (after - before for after, before in zip(now, self._begin))
         # A member that ended takes its CPU time out of sight; that never makes other work negative.
         return max(0.0, busy - own - max(0.0, cluster)) / max(elapsed, 1e-3)
+
+
+class CgroupMeter:
+    """A Meter for a cluster with many short processes, whose CPU times /proc would round down to nothing.
+    `groups` hold the cluster and this bench. It lists their directories in every hierarchy."""
+
+    def __init__(self, groups: list):
+        self._groups = groups
+        self._begin = (time.monotonic(), self._other_seconds())
+
+    def _other_seconds(self) -> float:
+        version1 = [group / "cpuacct.usage" for group in self._groups if (group / "cpuacct.usage").exists()]
+        if version1:
+            return busy_seconds() - sum(int(file.read_text()) for file in version1) / 1e9
+        stats = [(group / "cpu.stat").read_text().split() for group in self._groups if (group / "cpu.stat").exists()]
+        return busy_seconds() - sum(int(stat[1]) for stat in stats if stat[0] == "usage_usec") / 1e6
+
+    def stop(self) -> float:
+        return max(0.0, self._other_seconds() - self._begin[1]) / max(time.monotonic() - self._begin[0], 1e-3)
 
 
 def wait_for_quiet(pids: list, limit_cpus: float = 0.2, timeout_s: float = 20) -> None:

@@ -11,7 +11,7 @@ from orchestrators import READY_S, Orchestrator, layer_write
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from cluster import wait_until
-from docker_engine import DockerEngine
+from docker_engine import CGROUPS, DockerEngine
 
 ADDRESSES = [f"{NET}.{number}" for number in (101, 102, 103)]
 
@@ -58,3 +58,7 @@ class Swarm(Orchestrator):
             if engine.docker("node", "inspect", "self", "--format", "{{.ManagerStatus.Leader}}").stdout == "true\n":
                 return host
         raise CannotMeasure("the swarm has no leader")
+
+    def outside_cgroups(self) -> list[pathlib.Path]:
+        patterns = [f"{hierarchy}{engine.cgroup}" for engine in self._engines for hierarchy in ("", "*/")]
+        return list({group.resolve() for pattern in patterns for group in CGROUPS.glob(pattern)})

@@ -86,3 +86,7 @@ class Orchestrator(abc.ABC):
     @abc.abstractmethod
     def leader(self) -> Host:
         """The host of the current leader."""
+
+    def outside_cgroups(self) -> list[pathlib.Path]:
+        """The directories of the cluster's cgroups that are not below the benchmark's own."""
+        return []

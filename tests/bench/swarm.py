@@ -46,7 +46,7 @@ import bridged_hosts
 import offspring
 import orchestrator_kubernetes
 from figures import Printer, talk
-from machine import CannotMeasure, Meter, wait_for_quiet
+from machine import CannotMeasure, CgroupMeter, wait_for_quiet
 from orchestrator_conclave import Conclave
 from orchestrator_kubernetes import Kubernetes
 from orchestrator_swarm import Swarm
@@ -55,7 +55,7 @@ from orchestrators import Orchestrator, Version
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import docker_engine
 from cluster import Timeout, wait_until
-from enclosed import cpu_weight_set, enclose
+from enclosed import cpu_weight_set, enclose, groups
 
 FEW, MANY = 6, 60
 LIMIT_S = 600  # Kubernetes replaces the pods of a lost node after about 350 s.
@@ -100,7 +100,7 @@ class Run:
 
     def measure_start(self) -> None:
         wait_for_quiet([], timeout_s=3)
-        meter = Meter(offspring.pids, reaped=True)
+        meter = CgroupMeter([*groups(), *self._system.outside_cgroups()])
         self.figures["start_s"] = self._deploy(LARGE)
         self.figures["other_cpu"] = meter.stop()
         time.sleep(MEMORY_DELAY_S)
@@ -200,9 +200,9 @@ def selected(flag: str, patterns: str, names: Collection[str]) -> list[str]:
 
 def measure(systems: list[Orchestrator], cases: list[str], options: argparse.Namespace) -> Series:
     alone = [system for system in systems if isinstance(system, Kubernetes)]
-    groups = [[system for system in systems if system not in alone], *([system] for system in alone)]
+    turns = [[system for system in systems if system not in alone], *([system] for system in alone)]
     series: Series = collections.defaultdict(list)
-    for number, group in itertools.product(range(1, (options.rounds or 3) + 1), groups):
+    for number, group in itertools.product(range(1, (options.rounds or 3) + 1), turns):
         try:
             runs = side_by_side(group, cases, options.dir)
         except (Timeout, AssertionError) as error:  # The test rigs report a failed command as an assertion.
