@@ -180,6 +180,7 @@ def side_by_side(systems: list[Orchestrator], cases: list[str], where: str) -> l
                 host.check_isolation()
             runs.append(Run(system, directory, sleep_base=100_000 * number))
         concurrently(Run.deploy_first, runs)
+        meter = CgroupMeter([*groups(), *(group for system in systems for group in system.outside_cgroups())])
         if "update" in cases:
             concurrently(Run.measure_updates, runs)
         if "start" in cases:
@@ -188,6 +189,8 @@ def side_by_side(systems: list[Orchestrator], cases: list[str], where: str) -> l
         if "power-cut" in cases:
             concurrently(Run.deploy_single, runs)
             concurrently(Run.measure_power_cut, runs)
+        for one in runs:  # Other work matters most during the start, so that value takes precedence.
+            one.figures.setdefault("other_cpu", meter.stop())
         return runs
 
 
@@ -229,7 +232,7 @@ def report(systems: list[Orchestrator], series: Series, printer: Printer) -> Non
             timers="default",
             ratio=ratios.get("swarm"),
             ratio_kubernetes=round(ratios["kubernetes"], 3) if "kubernetes" in ratios else None,
-            other_cpu=max(series[system.name, "other_cpu"], default=0.0),
+            other_cpu=max(series[system.name, "other_cpu"]),
             runs=[round(value, 3) for value in values],
             version=system.version,
         )
