@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """docs/HTTPS.md and docs/DEPLOY-FROM-CI.md are typed as they stand, with the real Traefik.
 
-The first tests use the single proxy, and the last two use the proxy on every host."""
+The first tests use the single proxy, and the later ones use the proxy on every host."""
 
 import json
 import pathlib
@@ -24,6 +24,8 @@ from typist import replaced, typist
 pytestmark = needs_root
 NAME = "masters.conclave.internal"
 SHOP, LATE, BLOG = "shop.example.com", "late.example.com", "blog.example.com"
+SHELL_SYNTAX = "Fix/$(touch${IFS}injected)`id`';\"%s"
+BRANCHES = "Fix/Login", "fix-login", "--help", "_", "ü" * 40, "a" * 200, "a" * 201, "x" * 29 + "/y", SHELL_SYNTAX
 DOCKERFILE = """
 FROM scratch
 ADD root.tar /
@@ -144,12 +146,18 @@ def test_the_guide_serves_a_site_on_every_host(hosts, user):
     assert not user.left
 
 
-def test_a_pipeline_releases_with_a_confined_token(hosts, user):
+@pytest.fixture(scope="module")
+def ci(hosts, user):
     builder_set_up(WHERE)
-    ci, host = typist("DEPLOY-FROM-CI.md", "ci", hosts.cluster), hosts.agents[0].host
-    (ci.home / "root.tar").write_bytes(base_layer())
-    for name, text in ("Dockerfile", DOCKERFILE), ("index.html", "one"), ("compose.yaml", ci.block("build: .")):
-        ci.write(name, text)
+    made = typist("DEPLOY-FROM-CI.md", "ci", hosts.cluster)
+    (made.home / "root.tar").write_bytes(base_layer())
+    for name, text in ("Dockerfile", DOCKERFILE), ("index.html", "one"), ("compose.yaml", made.block("build: .")):
+        made.write(name, text)
+    return made
+
+
+def test_a_pipeline_releases_with_a_confined_token(hosts, ci):
+    host = hosts.agents[0].host
     ci.write("password", "not in the repository")
     ci.type("user add")
     ci.type("secret set")
@@ -163,5 +171,42 @@ def test_a_pipeline_releases_with_a_confined_token(hosts, user):
     assert PEBBLE.visit(host, BLOG, "/")[1] == "one"
     ci.write("compose.yaml", ci.block("build: .").replace(BLOG, SHOP))
     ci.run("conclave up -p blog --role blog --plan", SHOP, status=1)
+
+
+def preview_name(ci, branch: str) -> str:
+    """Runs the guide's commands that derive the name. The branch is in the environment, as in a pipeline."""
+    ci.variables["BRANCH"] = branch
+    derive = ci.block("slug=").partition("conclave ")[0]
+    return ci.run(f'{derive}printf %s "$PREVIEW"; unset BRANCH')
+
+
+def test_each_branch_name_gives_its_own_valid_preview_name(ci):
+    names = [preview_name(ci, branch) for branch in BRANCHES]
+    assert len(set(names)) == len(BRANCHES)
+    for name in names:
+        assert re.fullmatch(r"preview(-[a-z0-9]+)+", name) and len(f"{name}-web") <= 63, name
+    assert names[0].startswith("preview-fix-login-")
+    assert not (ci.home / "injected").exists()
+
+
+def test_a_branch_gets_a_preview_that_is_removed_without_a_checkout(hosts, ci):
+    host, name = hosts.agents[0].host, preview_name(ci, SHELL_SYNTAX)
+    PEBBLE.names_point(dict.fromkeys((SHOP, BLOG, f"{name}.example.com"), host))
+    ci.write("Dockerfile", DOCKERFILE)
+    ci.write("index.html", "branch")
+    ci.write("compose.yaml", ci.block("build: ."))
+    ci.write("preview.yaml", ci.block("${PREVIEW:?}.example.com") + "    volumes: [data:/data]\nvolumes: {data: }\n")
+    ci.write("preview-password", "for previews")
     ci.run(f"export CONCLAVE_TOKEN={hosts.cluster.admin}")
+    ci.type("secret set")
+    ci.run("export CONCLAVE_TOKEN=$(cat preview-token)")
+    ci.type("--build", f"at https://{name}.example.com/")
+    assert PEBBLE.visit(host, f"{name}.example.com", "/")[1] == "branch"
+    assert hosts.inside(f"{name}-web", "cat /run/secrets/password") == "for previews"
+    ci.run("rm compose.yaml preview.yaml")
+    ci.type("down", f"^{name}_data .*deleted")
+    ci.run(ci.block("down --volumes"))  # A branch without a preview does not fail the cleanup job.
+    ci.run(f"export CONCLAVE_TOKEN={hosts.cluster.admin}")
+    assert name not in ci.run("conclave stack ls", "^blog ")
+    assert PEBBLE.visit(host, BLOG, "/")[1] == "one"
     ci.finish()
