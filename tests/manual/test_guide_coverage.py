@@ -25,6 +25,7 @@ TYPED_BY = {
     "FLOATING-IP.md": "containers/test_proxy.py",
     "HTTPS.md": "containers/test_https.py",
     "JOB-IDENTITY.md": "access/test_job_identity.py",
+    "MOVING-A-HOST.md": "containers/test_moving_a_host.py",
     "TUTORIAL.md": "lib/tutorial_steps.py",
 }
 # The sections that docker_and_ipv6.py types.
