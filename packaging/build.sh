@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # packaging/build.sh BUILD_DIR FILE [PROGRAM VERSION]: packs what BUILD_DIR installs into FILE, which is a .deb, an .rpm
 # or a .tar.gz. All three run the same postinst, prerm and postrm. Tests of upgrades give another PROGRAM and VERSION.
+# The bytes of FILE do not depend on the time, the user, the host, the locale, the umask or the file system.
 set -euo pipefail
+export LC_ALL=C TZ=UTC
 umask 022
 
 here=$(cd -P "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -12,13 +14,20 @@ root=$work/root
 ufw_profile=/etc/ufw/applications.d/conclave
 needrestart_conf=/etc/needrestart/conf.d/conclave.conf
 
-last_commit() { TZ=UTC git -C "$here" log -1 --date=format-local:%Y%m%d%H%M%S --format="$1" 2>/dev/null; }
+last_commit() {
+    git -C "$here" log -1 --no-show-signature --date=format-local:%Y%m%d%H%M%S --format="$1" 2>/dev/null
+}
+
+# In a tree from `git archive`, each file has the time of the commit.
+SOURCE_DATE_EPOCH=$(last_commit %ct || stat -c %Y "$here/../CMakeLists.txt")
+export SOURCE_DATE_EPOCH
 
 # A later commit gives a higher version, so that apt and dnf take it for an upgrade. A hash alone would not sort.
 numbers=$(sed -n 's/^CMAKE_PROJECT_VERSION:STATIC=//p' "$build/CMakeCache.txt")
-version=${4:-$numbers$(last_commit '+git%cd.%h' || true)}
-# Whoever builds the package maintains it, as with Debian's own tools.
-maintainer="${DEBFULLNAME:-Conclave, built by $(id -un)} <${DEBEMAIL:-$(id -un)@$(uname -n)}>"
+# The length of git's own abbreviation depends on the clone.
+suffix=$(last_commit '+git%cd.%H' | sed -E 's/(\..{8}).*/\1/' || true)
+version=${4:-$numbers$suffix}
+maintainer="${DEBFULLNAME:-Conclave} <${DEBEMAIL:-conclave@localhost}>"
 case $(readelf --file-header "$build/conclave") in
 *AArch64*) architecture=arm64 processor=aarch64 ;;
 *X86-64*) architecture=amd64 processor=x86_64 ;;
@@ -69,18 +78,29 @@ fill() {
     printf '%s\n' "$text"
 }
 
+# reset_times DIRECTORY: gives every file the time of the commit.
+reset_times() { find "$1" -exec touch --no-dereference --date="@$SOURCE_DATE_EPOCH" {} +; }
+
+# installed_kib: Debian's estimate, which counts each file in whole KiB and anything else as 1. du would depend on the
+# file system.
+installed_kib() {
+    find "$root" -type f -printf '%s\n' -o -printf '1\n' | awk '{ kib += int(($1 + 1023) / 1024) } END { print kib }'
+}
+
 pack_deb() {
-    local programs libraries
+    local programs libraries size
     stage /usr /lib/systemd/system
     firewalls_stage
     install -D -m 644 "$here/needrestart.conf" "$root$needrestart_conf"
     mapfile -t programs < <(find "$root" -type f \( -path "$root/usr/bin/*" -o -name '*.so' \))
     libraries=$(python3 -B "$here/needs.py" depends "${programs[@]}")
+    size=$(installed_kib)
     install -D -m 755 -t "$root/DEBIAN" "$here/postinst" "$here/prerm" "$here/postrm"
     printf '%s\n' "$ufw_profile" "$needrestart_conf" >"$root/DEBIAN/conffiles"
     (cd "$root" && find lib usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
     fill control VERSION "$version" ARCHITECTURE "$architecture" MAINTAINER "$maintainer" \
-        SIZE "$(du -sk "$root" | cut -f 1)" LIBRARIES "$libraries" >"$root/DEBIAN/control"
+        SIZE "$size" LIBRARIES "$libraries" >"$root/DEBIAN/control"
+    reset_times "$root"
     dpkg-deb --root-owner-group -Zgzip -z6 --build "$root" "$file" >/dev/null
 }
 
@@ -93,10 +113,11 @@ pack_rpm() {
     mv "$root"/usr/share/zsh/{vendor-completions,site-functions}
     rm "$root/usr/share/doc/conclave/copyright" # It points to a file of Debian.
     find "$root/usr/lib/conclave" -name '*.so' -exec chmod 755 {} + # or rpm does not read what it needs
-    find "$root" ! -type d -printf '/%P\n' -o -path "$root/*/conclave*" -printf '%%dir /%P\n' >"$work/files"
+    find "$root" ! -type d -printf '/%P\n' -o -path "$root/*/conclave*" -printf '%%dir /%P\n' | sort >"$work/files"
     sed -i -E "s,^($ufw_profile|$needrestart_conf)$,%config(noreplace) &," "$work/files"
     fill conclave.spec VERSION "$version" MAINTAINER "$maintainer" FILES "$work/files" \
         POSTINST "$(scriptlet postinst)" PRERM "$(scriptlet prerm)" POSTRM "$(scriptlet postrm)" >"$work/conclave.spec"
+    reset_times "$root"
     rpmbuild -bb --quiet --target "$processor-linux" --buildroot "$root" --dbpath "$work/db" \
         --define "_topdir $work/rpm" "$work/conclave.spec" >/dev/null
     cp "$work"/rpm/RPMS/*/*.rpm "$file"
@@ -115,7 +136,8 @@ pack_tarball() {
     find "$top" ! -type d -printf '%P\n' | sort -o "$own/files"
     install -m 755 -t "$top" "$here/install.sh"
     mv "$top" "$work/conclave"
-    tar --create --gzip --file "$file" --owner=0 --group=0 --sort=name --directory "$work" conclave
+    reset_times "$work/conclave"
+    tar --create --format=gnu --owner=root:0 --group=root:0 --sort=name --directory "$work" conclave | gzip -n >"$file"
 }
 
 case $file in

@@ -2,6 +2,8 @@
 %global __os_install_post %{nil}
 %global _build_id_links none
 %global _binary_filedigest_algorithm 8
+%global use_source_date_epoch_as_buildtime 1
+%global _buildhost localhost
 %global glibc LGPL-2.1-or-later
 %global libraft LGPL-3.0-only WITH LGPL-3.0-linking-exception
 

@@ -19,10 +19,15 @@ TEXT
 llhttp=libllhttp-dev
 [ -z "$(cached LLHTTP_SOURCE_DIR)" ] || llhttp=node-llhttp
 
+version_of() { dpkg-query --show --showformat='${Version}\n' "$1" | sort -u; }
+
 libraft=$(cached RAFT_HEADER_DIR)/../share/doc/libraft-dev
 if [ "$(cached CMAKE_TOOLCHAIN_FILE | sed 's,.*/,,')" = Arm64.cmake ]; then # Its libraries come without documents.
     libraft=/usr/share/doc/libraft-dev
-    echo "The versions below are those of the build machine. Debian 12's packages for arm64 may differ by an update."
+    version_of() { # llhttp is compiled from the sources on the build machine.
+        awk -v package="$1" '$1 == package { print $2; found = 1 } END { exit !found }' \
+            "$build/../sysroot-arm64/packages.tsv" || dpkg-query --show --showformat='${Version}\n' "$1"
+    }
 fi
 
 heading "libraft 0.15.0"
@@ -30,7 +35,7 @@ cat "$libraft/copyright"
 for row in libuv:libuv1-dev LZ4:liblz4-dev xxHash:libxxhash-dev protobuf-c:libprotobuf-c-dev TRE:libtre-dev \
     libyaml:libyaml-dev Jansson:libjansson-dev libmd:libmd-dev "llhttp:$llhttp" musl:musl-dev; do
     package=${row#*:}
-    heading "${row%:*}, from $package $(dpkg-query --show --showformat='${Version}\n' "$package" | sort -u)"
+    heading "${row%:*}, from $package $(version_of "$package")"
     cat "/usr/share/doc/$package/copyright"
 done
 
