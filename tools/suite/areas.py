@@ -43,7 +43,7 @@ def _log_of(area: str) -> str:
     return (LOGS / f"{area}.log").read_text(errors="replace")
 
 
-def _allowed_skips() -> set[str]:
+def allowed_skips() -> set[str]:
     lines = (TOP / "tests/allowed-skips").read_text().splitlines()
     return {line.split()[0] for line in lines if line.strip() and not line.startswith("#")}
 
@@ -71,7 +71,7 @@ def run_area(area: str, arguments: list[str], json: bool) -> Result:
     status = runner.returncode if runner.returncode >= 0 else 128 - runner.returncode
     said = _log_of(area)
     result = Result(area, time.monotonic() - begun, _cpu_seconds() - cpu_before,
-                    *judge(status, limit_s, said, _allowed_skips()))
+                    *judge(status, limit_s, said, allowed_skips()))
     if result.verdict:
         print(f"--- {area}: {result.verdict}; the whole output is in build/test-logs/{area}.log", file=sys.stderr)
     for line in [] if result.verdict else NOTEWORTHY.findall(said)[-5:]:
@@ -82,7 +82,7 @@ def run_area(area: str, arguments: list[str], json: bool) -> Result:
 def passed_among(programs: list[Program]) -> list[Program]:
     """Those of the last area's programs that passed, also if the area was interrupted. A skip is no pass."""
     names = set(PASSED.read_text().split())
-    skips = set(re.findall(r"^SKIP (\S+)", _log_of(programs[0].area), re.M)) - _allowed_skips()
+    skips = set(re.findall(r"^SKIP (\S+)", _log_of(programs[0].area), re.M)) - allowed_skips()
     return [one for one in programs if str(one) in names and not any(skip.startswith(f"{one}/") for skip in skips)]
 
 

@@ -148,10 +148,11 @@ def counted(programs: list[Program], everything: list[Program]) -> str:
     return " and ".join(filter(None, [", ".join(parts[:-1]), parts[-1]]))
 
 
-def run(request: Request, programs: list[Program], table: Table, passes: Passes) -> list[Result]:
+def run(request: Request, programs: list[Program], table: Table, passes: Passes,
+        leak_ledger: Path = LEAK_LEDGER) -> list[Result]:
     """The areas run one after the other, so that none starves another."""
     remembered = request.mode not in ("areas", "quick", "unmeasured")     # These do not search for leaked secrets.
-    ledger = LEAK_LEDGER if remembered else LOGS / "leaks.jsonl"
+    ledger = leak_ledger if remembered else LOGS / "leaks.jsonl"
     ledger.open("a" if remembered else "w").close()
     os.environ |= {"CONCLAVE_BIN": str(BUILD / "conclave"), "CONCLAVE_LEAK_LEDGER": str(ledger)}
     results = []

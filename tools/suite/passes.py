@@ -16,6 +16,17 @@ from selection import Table
 BUILD_RULES = ("CMakeLists.txt", "CMakePresets.json", "cmake/")
 
 
+def file_digests(top: Path, names: Iterable[str]) -> dict[str, str]:
+    return {name: hashlib.sha256((top / name).read_bytes()).hexdigest() for name in names}
+
+
+def replace_text(file: Path, text: str) -> None:
+    """An interruption cannot leave half a file."""
+    part = file.with_suffix(".part")
+    part.write_text(text)
+    part.replace(file)
+
+
 class Passes:
     """A pass holds while nothing has changed that the program is made of, or that selects it in the table."""
 
@@ -23,7 +34,7 @@ class Passes:
         """conditions: for the name of a program, what else decides its result."""
         self.file, self.inputs, self.conditions = file, inputs, conditions
         # The files are read before any test runs, so an edit during the run does not count as tested.
-        self._contents = {name: hashlib.sha256((inputs.top / name).read_bytes()).hexdigest() for name in inputs.tree}
+        self._contents = file_digests(inputs.top, inputs.tree)
         self._common = {name for name in inputs.tree if name.startswith(BUILD_RULES)}
         self._selecting = collections.defaultdict(set)
         for name in inputs.tree:
@@ -35,9 +46,14 @@ class Passes:
         except (FileNotFoundError, json.JSONDecodeError):
             self._passed = {}
 
+    def covered(self, program: Program) -> frozenset[str]:
+        """The files whose change ends a pass of the program."""
+        if program.area == "lint":
+            return self.inputs.tree
+        return self.inputs.of(program) | self._selecting[program] | self._common
+
     def _compute_digest(self, program: Program) -> str:
-        own = self.inputs.of(program) | self._selecting[program] | self._common
-        names = sorted(self.inputs.tree if program.area == "lint" else own)
+        names = sorted(self.covered(program))
         switches = sorted(f"{name}={value}" for name, value in os.environ.items() if name.startswith("CONCLAVE_TEST_"))
         parts = [self.inputs.commands(program), self.conditions.get(str(program), ""), *switches,
                  *(f"{name} {self._contents[name]}" for name in names)]
@@ -56,6 +72,4 @@ class Passes:
         self._save()
 
     def _save(self) -> None:
-        part = self.file.with_suffix(".part")
-        part.write_text(json.dumps(self._passed, indent=0, sort_keys=True))
-        part.replace(self.file)
+        replace_text(self.file, json.dumps(self._passed, indent=0, sort_keys=True))
