@@ -35,7 +35,7 @@ from inputs import Inputs
 from prepare import SetUpFailed, needs_of, prepare, run_step
 from programs import BUILD, CLUSTER_AREAS, Program, every_program
 from release_files import DIST, TAG_MESSAGE, BuildFailed
-from release_record import RECORD, Record, RecordError, skips_of, tree_without_record
+from release_record import RECORD, Record, RecordError, ReleaseInputs, skips_of, tree_without_record
 from selection import TABLE, Table, TableError
 from source_rules import TOP
 
@@ -168,7 +168,7 @@ def release(options: argparse.Namespace) -> int:
     tiers = every_program()
     everything = [*tiers, *candidate_programs()]
     table = Table((TOP / TABLE).read_text(), tiers)
-    inputs = Inputs(TOP, BUILD, tree_without_record(), tiers)
+    inputs = ReleaseInputs(TOP, BUILD, tree_without_record(), tiers)
     record = Record(TAG_MESSAGE.parent, inputs, table, everything)
     chosen = [one for one in everything if options.pattern.search(str(one))]
     if not chosen:

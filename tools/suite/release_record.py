@@ -31,6 +31,19 @@ class RecordError(Exception):
     pass
 
 
+class ReleaseInputs(Inputs):
+    """Also follows imports in parentheses, and the C source that a Python module of the same name compiles."""
+
+    def _read_mentions(self, name: str) -> list[str]:
+        found = super()._read_mentions(name)
+        if not name.endswith(".py"):
+            return found
+        modules = re.findall(r"^\s*from ([\w.]+) import \(", (self.top / name).read_text(errors="replace"), re.M)
+        mentions = [module.replace(".", "/") + ending for module in modules for ending in (".py", "/__init__.py")]
+        imported = [file for mention in mentions for file in self._resolve(mention, name)]
+        return [*found, *imported, *{name.removesuffix(".py") + ".c"} & self.tree]
+
+
 def tree_without_record() -> list[str]:
     return [name for name in tracked() if name != RECORD]
 

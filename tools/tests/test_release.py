@@ -27,6 +27,8 @@ FILES = {
     "tools/dev/hosts.sh": "echo 1 passed, 0 failed, 0 skipped; [ $# = 2 ] || " + RAN.format("hosts"),
     "tools/dev/campaign.sh": RAN.format("$2"),
     "tools/dev/kernels.sh": RAN.format("$1"),
+    "tests/lib/rig.py": "from witness import (ran)\nran('second')\n",
+    "tests/lib/rig.c": "",
     "tools/dev/package.sh": "",
     "tools/dev/dist.sh": 'git rev-parse HEAD >"$1/conclave.deb"',
 }
@@ -86,7 +88,8 @@ def test_a_record_is_continued_in_another_clone_until_the_release_can_be_tagged(
     other.change("docs/PAGE.md", "Later.\n")
     assert other.release(status=1) == [] and "The tag v1.2.3 exists on another commit" in other.said
     everything = list(results["programs"])
-    for name, due in {"tests/lib/rig.py": ["sim/second"], "tests/first/data/new.txt": ["sim/first"],
+    for name, due in {"tests/lib/witness.py": ["sim/first", "sim/second"], "tests/lib/rig.c": ["sim/second"],
+                      "tests/first/data/new.txt": ["sim/first"],
                       "tools/dev/kernels.sh": ["candidate/tutorial"], "src/pool/new.c": everything}.items():
         other.write(name, "import witness\n")
         assert other.due() == due
