@@ -7,6 +7,7 @@ import pytest
 from operating_manual import TOKEN, Readme
 from releases import NEWEST_LEVEL
 from rig.guest import Guest
+from rig.system import SUITES
 
 UNITS = "conclave-master conclave-agent"
 SERVICES = "web", "pages"
@@ -98,7 +99,7 @@ def busy(host, printed_by_readme) -> Guest:
 
 @pytest.mark.short
 def test_the_host_has_debians_kernel_and_only_version_2_of_control_groups(host, debian):
-    assert host.read("/etc/debian_version").startswith(f"{debian}.")
+    assert host.read("/etc/debian_version").startswith((f"{debian}.", f"{SUITES[debian]}/"))
     assert "debian-kernel@lists.debian.org" in host.read("/proc/version")
     assert host.out("stat -f -c %T /sys/fs/cgroup") == "cgroup2fs"
     assert host.out("systemctl is-system-running", status=None) == "running", host.out("systemctl --failed")

@@ -15,7 +15,7 @@ import traefik_program
 from rig import saved
 from rig.cache import LOGS, TOP, forget_unused
 from rig.guest import Guest
-from rig.system import SUITES, System, shop_images
+from rig.system import SUITES, UNRELEASED, System, shop_images
 
 HERE = TOP / "tests/hosts"
 SCENARIOS = sorted(file.stem for file in HERE.glob("*.py") if file.stem != "conftest")
@@ -34,7 +34,7 @@ def existing_file(text: str) -> pathlib.Path:
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev hosts", description=__doc__)
     parser.add_argument("scenarios", nargs="*", metavar="SCENARIO", help=f"of {', '.join(SCENARIOS)} (all)")
-    parser.add_argument("--debian", type=int, choices=SUITES, help="only this version (both; one with --short)")
+    parser.add_argument("--debian", type=int, choices=SUITES, help="only this version (12 and 13; one with --short)")
     parser.add_argument("--short", action="store_true", help="only the tests of the area hosts of ./dev test")
     parser.add_argument("-k", metavar="WORDS", help="only the tests with such a name, as in pytest")
     parser.add_argument("--package", type=existing_file, metavar="FILE", help="install this .deb, and build none")
@@ -51,7 +51,8 @@ def parse_arguments() -> argparse.Namespace:
         parser.error("making the guests' disks and their network needs root")
     # A package that is built on a newer system than Debian 12 needs that system's C library.
     oldest = 12 if options.package or platform.freedesktop_os_release().get("VERSION_ID") == "12" else 13
-    options.versions = [debian for debian in SUITES if debian >= oldest and options.debian in (None, debian)]
+    wanted = [options.debian] if options.debian else [debian for debian in SUITES if debian != UNRELEASED]
+    options.versions = [debian for debian in wanted if debian >= oldest]
     if not options.versions or oldest == 13 and not (options.debian or options.short or options.shell):
         parser.error("a package that is built here does not run on Debian 12: say --debian 13, or give a --package "
                      "that was built on Debian 12")

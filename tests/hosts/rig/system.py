@@ -15,7 +15,8 @@ from rig.cache import TOP, kept
 FILES = pathlib.Path(__file__).parent / "files"
 NEIGHBOUR = "10.0.0.254"
 
-SUITES = {12: "bookworm", 13: "trixie"}
+SUITES = {12: "bookworm", 13: "trixie", 14: "forky"}
+UNRELEASED = 14  # It changes daily, so it runs only on request.
 PACKAGES = """linux-image-amd64 systemd systemd-sysv udev kmod dbus dbus-user-session libpam-systemd tzdata
     ca-certificates procps iproute2 curl python3 busybox-static crun runc skopeo umoci containernetworking-plugins
     iptables nftables libjansson4 default-jre-headless nodejs cloud-init drbd-utils e2fsprogs""".split()
@@ -23,6 +24,7 @@ PACKAGES = """linux-image-amd64 systemd systemd-sysv udev kmod dbus dbus-user-se
 LIBRARIES = {
     12: "libarchive13 libuv1 libraft2 liblz4-1 libprotobuf-c1 libyaml-0-2 libtre5".split(),
     13: ["libarchive13t64"],
+    14: ["libarchive13t64"],
 }
 DRIVERS = "virtio_pci virtio_blk virtio_console virtio_net virtio-rng crc32c_generic ext4".split()
 
