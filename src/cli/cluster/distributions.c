@@ -62,7 +62,7 @@ static const struct distribution {
 } distributions[] = {
     {"Debian 12", " debian ", " 12 ", {TESTED, TESTED, TESTED, TESTED, TESTED, TESTED}},
     {"Debian 13", " debian ", " 13 ", {TESTED, TESTED, INFERRED, INFERRED, TESTED, INFERRED}},
-    {"Debian forky", " debian ", " forky 14 ", {INFERRED, INFERRED, INFERRED, INFERRED, TESTED, INFERRED}},
+    {"Debian forky", " debian ", " forky 14 ", {TESTED, INFERRED, INFERRED, INFERRED, TESTED, INFERRED}},
     {"Ubuntu 22.04", " ubuntu ", " 22.04 ", {INFERRED, INFERRED, NO_UACME, OLD_RESTIC, OLD_KERNEL, OLD_KERNEL}},
     {"Ubuntu 24.04", " ubuntu ", " 24.04 ", {INFERRED, INFERRED, NO_UACME, INFERRED, EXTRA_DRBD, INFERRED}},
     {"Ubuntu 26.04", " ubuntu ", " 26.04 ", {INFERRED, INFERRED, NO_UACME, INFERRED, INFERRED, INFERRED}},
