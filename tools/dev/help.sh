@@ -36,6 +36,7 @@ Setup and packaging:
   ./dev shop                  install stack dependencies, and create the images and secrets for examples/shop
   ./dev package [WORD...]     build packages into build/packages: deb rpm tarball amd64 arm64 (default: all);
                               `./dev package deb` builds build/conclave.deb
+  ./dev release [OPTION...]   run every test, build reproducible packages, and print the tag command (see --help)
   ./dev installs              test each package, and a build from a git URL, on a clean host
   ./dev dockerfile            build the packages and the client image through the Dockerfile
   ./dev arm64                 run the unit tests under qemu-user, and check that arm64 can read amd64 data
@@ -134,7 +135,7 @@ Benchmarks:
   ./dev bench pause           measure how long a volume snapshot pauses its writers
   ./dev bench backup          compare backups and a cluster restore with plain restic
   ./dev bench nomad           compare startup time, memory usage and failover with Nomad
-  ./dev bench swarm           compare startup time, memory usage, updates and power cuts with Docker Swarm
+  ./dev bench swarm           compare startup time, memory usage, updates and power cuts with Swarm and Kubernetes
   ./dev bench headline        measure the five results in the README; --against COMMIT compares them with a release
   ./dev scale NAME...         test fairness, placement and cost with up to 50,000 emulated agents (see --help)
 
