@@ -2,6 +2,7 @@
 #include "cli/slurm/calls.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/array.h"
 #include "base/number.h"
