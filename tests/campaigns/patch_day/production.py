@@ -71,12 +71,17 @@ class Production(UpkeepSite, Rig):
             (self.where / f"{host.name}.journal").write_text(host.sh(report, None))
 
 
-@contextlib.contextmanager
-def production() -> Iterator[Production]:
+def downloads() -> tuple[str, str]:
+    """Fetches all that needs the network. Returns the hosts' root directory, and the image of PostgreSQL."""
     root = debian_root("wireguard-go", *(name for name in recommended_packages() if name != "drbd-utils"))
     traefik_program.program()
     seaweedfs()
-    database_image = postgres.image()
+    return root, postgres.image()
+
+
+@contextlib.contextmanager
+def production() -> Iterator[Production]:
+    root, database_image = downloads()
     enclosed.enclose()
     enclosed.cpu_weight_set()
     where = isolate("patch_day")
