@@ -1,0 +1,107 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What goes wrong. An accident only breaks something and waits for its alert; on_call.py has the remedies."""
+
+from typing import TYPE_CHECKING
+
+import postgres
+from pebble import ACME_PORT
+from testbed.packaged import PackagedHost
+
+from year.record import DATABASE
+from year.rules import Effects
+from year.wall_clock import DAY_S
+from year.year_site import ADDRESS, BLOG, HEARTBEAT_S, SHOP, Site, create_table
+
+if TYPE_CHECKING:
+    from year.life import Life
+
+DELIVERY_S = 5
+ALERT_S = 40 + DELIVERY_S  # "When a service is down" in docs/reference/ALERT-RULES.md
+CLOCK_ERRORS_S = 600, -600, 5 * 3600, -5 * 3600, 3 * DAY_S
+
+
+def _victim(site: Site, choice: int) -> PackagedHost:
+    """The hosts of the database and of the leader are hit more often than the others."""
+    hosts = [site.database_host(), site.leading_host(), site.machines[choice // 3 % len(site.machines)]]
+    return hosts[choice % 3]
+
+
+def power_cut(life: "Life", choice: int) -> None:
+    host = _victim(life.site, choice)
+    print(f"    {host.name} loses power", flush=True)
+    life.site.power_cut(host)
+    life.await_alert(f"machine {host.name}")
+
+
+def host_lost(life: "Life", choice: int) -> None:
+    site, host = life.site, _victim(life.site, choice)
+    print(f"    {host.name} is destroyed", flush=True)
+    site.evidence_save()
+    site.cut_power(host)
+    site.destroyed[host.name] = site.clock.now()
+    life.await_alert(f"machine {host.name}")
+
+
+def site_lost(life: "Life", choice: int) -> None:
+    site = life.site
+    site.evidence_save()
+    for host in site.machines:
+        site.cut_power(host)
+        site.destroyed[host.name] = site.clock.now()
+    life.await_alert("heartbeat")
+
+
+def clock_error(life: "Life", choice: int) -> None:
+    site, seconds = life.site, CLOCK_ERRORS_S[choice % len(CLOCK_ERRORS_S)]
+    masters = [host for host in site.machines if site.hosts.is_master(host)]
+    host = [site.leading_host(), *masters][choice % (len(masters) + 1)]
+    print(f"    the clock of {host.name} is off by {seconds} s", flush=True)
+    site.clock.set_error(host.name, seconds)
+    life.await_alert("alarm CLOCK")
+
+
+def apply_outages(site: Site) -> None:
+    """Makes the outside services that are down refuse connections."""
+    ports = {"target-down": site.storage.port, "authority-down": ACME_PORT}
+    site.refuse([port for name, port in ports.items() if name in site.record.ongoing])
+
+
+def _outage_changes(life: "Life", choice: int) -> None:
+    apply_outages(life.site)
+
+
+def authority_up(life: "Life", choice: int) -> None:
+    life.await_alert("alarm SITE_CERTIFICATE_EXPIRING")
+    apply_outages(life.site)
+
+
+def table_dropped(life: "Life", choice: int) -> None:
+    with postgres.Connection(ADDRESS) as server:
+        server.query("begin; drop table reviews")
+        create_table(server, "reviews")
+        life.record.dropped_s = life.site.clock.now()
+        server.query("commit")
+
+
+def table_missed(life: "Life", choice: int) -> None:
+    life.operator.recover_table("reviews", life.record.dropped_s)
+
+
+MACHINE = r"machine h\d+|master \d+|service (shop|blog|proxy|floating-ip)-.*|alarm FLOATING_IP_UNASSIGNED"
+NEW_HOST = f"{MACHINE}|alarm FLOATING_IP_PEERS_OUTDATED"
+NEW_SITE = f"{NEW_HOST}|heartbeat|alarm (PRINCIPALS_RESTORED|BACKUP_SUSPENDED)"
+EVERYTHING = SHOP, BLOG, DATABASE
+TARGET_DOWN = Effects("alarm (VOLUME_)?BACKUP_(FAILED|LATE|CHECK_FAILED)")
+AUTHORITY_DOWN = Effects("alarm SITE_CERTIFICATE_EXPIRING")
+EVENTS = {
+    "power-cut": (power_cut, Effects(MACHINE, EVERYTHING, ALERT_S)),
+    "host-lost": (host_lost, Effects(NEW_HOST, EVERYTHING, ALERT_S)),
+    "site-lost": (site_lost, Effects(NEW_SITE, EVERYTHING, HEARTBEAT_S + DELIVERY_S)),
+    "clock-error": (clock_error, Effects("alarm CLOCK")),
+    "target-down": (_outage_changes, TARGET_DOWN),
+    "target-up": (_outage_changes, TARGET_DOWN),
+    "authority-down": (_outage_changes, AUTHORITY_DOWN),
+    "authority-up": (authority_up, AUTHORITY_DOWN),
+    "table-dropped": (table_dropped, Effects()),
+    "table-missed": (table_missed, Effects()),
+}
