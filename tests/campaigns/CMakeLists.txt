@@ -18,6 +18,7 @@ add_test(NAME campaign_against COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOUR
 set_tests_properties(campaign_against PROPERTIES LABELS integration TIMEOUT 900 SKIP_RETURN_CODE 77
   ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")
 conclave_pytest(test_against_compare test_against_compare.py 60)
+conclave_pytest(test_year_model test_year_model.py 60)
 # The campaign links its own static program. This target subjects the source to the warnings and to lint.
 add_library(campaign_part OBJECT product/part.c product/drbd/store.c)
 target_link_libraries(campaign_part PRIVATE conclave_options)

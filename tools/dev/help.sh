@@ -65,6 +65,7 @@ Fault injection and fuzzing:
   ./dev campaign backups      interrupt a backup, a prune and a restore at every step (resumable; see --help)
   ./dev campaign snapshots    check snapshots of databases under writes, on ext4 and XFS (resumable; see --help)
   ./dev campaign patch-day    reboot, upgrade and rotate keys under traffic: roll upgrade cert key (see --help)
+  ./dev campaign year         run a cluster through a simulated year of routine work and accidents (see --help)
   ./dev campaign spark        run PySpark 4 on three hosts through faults, and time its start (takes pytest's options)
   ./dev campaign sites PART   judge the proxy on every host from outside: renewals power changes scale upload
   ./dev campaign multi-node   run Slurm jobs on two machines: srun (compared with Slurm) faults programs
