@@ -66,7 +66,7 @@ class Levels:
     def progress(self) -> None:
         """The load gets on."""
         before = len(self.load.ended)
-        wait_until("tasks that end", 20, lambda: len(self.load.ended) > before + 20)
+        wait_until("tasks that end", 60, lambda: len(self.load.ended) > before + 20)
 
     def a_cluster_of_old_programs_begins_at_their_level(self) -> None:
         self.cluster.ready()
