@@ -2,6 +2,7 @@
 #include "cli/slurm/job.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <strings.h>
 
 #include "base/check.h"
