@@ -170,6 +170,7 @@ def test_the_guide_works_as_it_stands(bed, where, driver):
     assert '"name":"step"' in driver.shell(user.left.popleft())
     bed.tokens["bob"] = re.search(r"^\S+$", user.type("user token bob"), re.M)[0]
     assert not user.left
+    (user.home / ".variables").unlink()  # The saved environment of the user's shell contains a token.
 
 
 def test_a_jobs_own_token_takes_precedence(bed, gang):

@@ -21,8 +21,9 @@ def is_keeper(path: pathlib.Path) -> bool:
     """Whether it is the purpose of this file to keep a secret, and others cannot read it."""
     if path.match("operating-run/screen"):      # the terminal of an operator, to whom new secrets are shown
         return True
-    is_credential = path.suffix in (".key", ".pem", ".token") or path.name == "login" or path.match("tasks/*/identity/token")
-    return is_credential and not path.stat().st_mode & 0o007
+    if path.match("tasks/*/identity/token"):    # Any user in a container may read it, so the task's directory protects it.
+        return not path.stat().st_mode & 0o007 or not path.parents[1].stat().st_mode & 0o007
+    return (path.suffix in (".key", ".pem", ".token") or path.name == "login") and not path.stat().st_mode & 0o007
 
 
 def _skip_hole(file) -> bool:
