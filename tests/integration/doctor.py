@@ -55,7 +55,7 @@ class Doctor:
         table = self._cluster.conclave("doctor", "--features").stdout
         check(f"```text\n{table}```" in (TOP / "docs/INSTALL.md").read_text(), f"docs/INSTALL.md lacks:\n{table}")
         cells = json.loads(self._cluster.conclave("doctor", "--features", "--json").stdout)
-        equal(sum(cell["support"] == "tested" for cell in cells), table.count("  tested"), "tested cells")
+        equal(sum(cell["support"] == "tested" for cell in cells), table.split("\n\n")[0].count("tested"), "tested cells")
         equal(self._cluster.conclave("doctor", "--features", "--scrub").returncode, 64, "status with --scrub")
         label = f'os_info{{id="{platform.freedesktop_os_release()["ID"]}",'
         check(any(label in text for text in self._bundle("system.tar.gz").values()), f"no agent reports {label}")
