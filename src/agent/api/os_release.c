@@ -2,6 +2,7 @@
 #include "agent/api/os_release.h"
 
 #include <fcntl.h>
+#include <stdbool.h>
 #include <string.h>
 
 #include "base/text_file.h"
