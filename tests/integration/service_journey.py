@@ -337,7 +337,8 @@ def the_file_of_the_manual_is_compose_and_runs() -> None:
     typed("conclave secret set blog-password password.txt")
     for text in examples:
         (WHERE / "shop.yaml").write_text(text)
-        typed(f"{schema} && conclave up shop.yaml --plan")
+        # An override is incomplete without its base file. The test of its guide deploys both.
+        typed(schema if text.startswith("# Overrides ") else f"{schema} && conclave up shop.yaml --plan")
     shop = next(text for text in examples if "  shop:" in text)
     (WHERE / "shop.yaml").write_text(shop.replace("x-schedule", "schedule"))
     typed(f"set -o pipefail; {schema} 2>&1 | grep Error:", "'schedule'", status=ERROR)
