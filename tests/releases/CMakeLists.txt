@@ -41,7 +41,7 @@ add_test(NAME releases_convert COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/5b80
 set_tests_properties(releases_convert PROPERTIES LABELS integration TIMEOUT 600
   ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>;PYTHONDONTWRITEBYTECODE=1")
 
-# These are timed: no request may fail, and conclave ps waits only 2 s for a leader.
+# These are timed: a request may fail only while a master stops.
 foreach(commit IN LISTS commits)
   foreach(order IN ITEMS masters_first mixed)
     add_test(NAME releases_rolling_${commit}_${order} COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/rolling.py" ${commit} ${order})

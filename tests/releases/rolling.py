@@ -39,6 +39,7 @@ trap 'sleep 1; exit 0' TERM
 for n in $(seq 100000); do echo $MESOS_TASK_ID-$n >>/mnt/rows && echo $MESOS_TASK_ID-$n >>{out}/acknowledged; sleep 0.1 9>&-; done"""
 SERVER = "exec busybox httpd -f -p $PORT -h {out}"
 QUICK = ("--wait", "90s", "--drain", "0s", "--set", "deploy.update_config.monitor=0s")
+INTERRUPTED = re.compile("may have been (made|applied|created)|outcome is unknown|no leader|no master leads")
 LEVEL = str(releases.NEWEST_LEVEL)
 
 
@@ -87,15 +88,18 @@ class Rolling:
     def must(self, program: str, *arguments: str, secret: str = "") -> str:
         return self.cli(program, *arguments, secret=secret, status=0).stdout
 
-    def change(self, number: int) -> None:
-        """A change that is under way at a master as it stops may be left without an answer. The command says so, and is repeated."""
-        words, stops = ("config", "set", "history_tasks", str(number)), self.master_stops
-        done = self.cli(self.old, *words)
+    def must_across_stops(self, program: str, *words: str, secret: str = "") -> None:
+        """Repeats a command that met the stop of a master, if it reports an unknown outcome or that no leader was found in time.
+
+        The CLI waits 2 s for a leader, and a handover on a busy disk can take longer. `restart` checks that there was a handover."""
+        stops = self.master_stops
+        done = self.cli(program, *words, secret=secret)
         met_a_stop = stops % 2 == 1 or stops != self.master_stops
-        if done.returncode == 1 and met_a_stop and re.search("may have been (made|applied|created)|outcome is unknown", done.stderr):
+        if done.returncode in (1, 3) and met_a_stop and INTERRUPTED.search(done.stderr):
             self.repeated += 1
-            done = self.cli(self.old, *words)
-        check(done.returncode == 0, f"{done}")
+            wait_until("a leader", 60, self.cluster.leader)
+            done = self.cli(program, *words, secret=secret)
+        check(done.returncode == 0, f"{self.version[program]}: {words} exited with {done.returncode}: {done.stderr}")
 
     def lines(self, name: str) -> list:
         return (self.out / name).read_text().split()
@@ -134,9 +138,13 @@ class Rolling:
                 return status.get("tolerance") == 1 and status["members"][int(node.name[1:]) - 1].get("version") == self.version[program]
             return leader and any(agent["hostname"] == node.name and agent.get("connected") and agent["version"] == self.version[program]
                        for agent in get(leader, "agents")["agents"])
+        logged = len(node.log.read_text())
+        led = node.arguments[0] == NEW and node is self.cluster.leading()
         self.master_stops += node in self.cluster.masters
         node.kill(signal.SIGTERM)
         equal(node.reap(60), 0, f"the status of {node.name}")
+        last_words = node.log.read_text()[logged:]
+        check(not led or re.search(r"change_ended what=transfer .* status=ok", last_words), f"no handover: {last_words}")
         self.master_stops += node in self.cluster.masters
         node.arguments[0] = program
         node.start()
@@ -211,8 +219,8 @@ class Rolling:
         copies = itertools.cycle(get(self.cluster.leading(), "http_sd")[i]["targets"][0] for i in (0, 1))
         programs, numbers = itertools.cycle((self.old, NEW)), itertools.count(5000)
         self.requests = [Requests(lambda: equal(request(next(copies), "GET", "/", timeout=60)[0], 200, "the web service"), 0.02),
-                         Requests(lambda: self.must(next(programs), "ps", secret=self.secret), 0.2),
-                         Requests(lambda: self.change(next(numbers)), 0.2)]
+                         Requests(lambda: self.must_across_stops(next(programs), "ps", secret=self.secret), 0.2),
+                         Requests(lambda: self.must_across_stops(self.old, "config", "set", "history_tasks", str(next(numbers))), 0.2)]
         for load in self.short, *self.requests:
             load.start()
         self.progress()
@@ -315,7 +323,7 @@ class Rolling:
         check(set(self.processes) <= running, f"the masters know {running}, and not all of {self.processes}")
         check(all("state_differs" not in master.log.read_text() for master in self.cluster.masters), "a state was another for a while")
         print(f"    requests: {[one.count for one in self.requests]}, short tasks: {len(placed)}, runs: {len(runs)}, "
-              f"rows: {len(self.lines('acknowledged'))}, changes repeated: {self.repeated}")
+              f"rows: {len(self.lines('acknowledged'))}, commands repeated: {self.repeated}")
 
     def the_release_now_refuses_to_save_a_backup(self) -> None:
         file = self.cluster.where / "late-backup"
