@@ -26,6 +26,6 @@ void process_usage(struct process_usage *ret) {
         .cpu_us = timeval_us(&usage.ru_utime) + timeval_us(&usage.ru_stime),
         .resident_bytes = resident ? strtoull(resident, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE) : 0,
         .open_files_max = files.rlim_cur,
-        .wall_ms = clock_wall_ms(),
+        .wall_ms = clock_system_ms(),
     };
 }

@@ -15,6 +15,7 @@
 #include "consensus/log/disk_file.h"
 #include "consensus/log/identity.h"
 #include "consensus/raft/heap.h"
+#include "consensus/replica/clocks.h"
 #include "consensus/replica_private.h"
 #include "net/net.h"
 
@@ -157,6 +158,11 @@ uint64_t replica_memory(const struct replica *r) {
 bool replica_clock_agreed(const struct replica *r, uint64_t wall_ms) {
     CHECK_MAGIC(r, REPLICA_MAGIC);
     return peer_healths_clock_agreed(&r->healths, wall_ms);
+}
+
+void replica_clock_follow(const struct replica *r, uint64_t now_ms) {
+    CHECK_MAGIC(r, REPLICA_MAGIC);
+    clock_wall_follow(peer_healths_majority_wall_ms(&r->healths, now_ms), now_ms, CLOCKS_TOLERANCE_MS);
 }
 
 struct election_reason replica_election_reason(const struct replica *r) {

@@ -64,6 +64,8 @@ uint64_t replica_memory(const struct replica *replica);
 
 /* Whether `wall_ms`, just read from our clock, is within 30 s of the median of a majority's clocks. */
 bool replica_clock_agreed(const struct replica *replica, uint64_t wall_ms);
+/* Makes the time on which a majority of the voters agrees the reference time of clock_wall_ms. Call it in each tick. */
+void replica_clock_follow(const struct replica *replica, uint64_t now_ms);
 /* Within first_command: why this node has campaigned. */
 struct election_reason replica_election_reason(const struct replica *replica);
 /* The last wall time at which the application knew a working leader; 0: unknown. It reaches the disk within a few

@@ -146,7 +146,7 @@ static void on_ping(void *ctx, struct peer_health *ret) {
     ret->space = r->space.level;
     ret->free_bytes = r->space.found.free_bytes;
     ret->memory_bytes = r->local.config.memory_bytes;
-    ret->wall_ms = clock_wall_ms();
+    ret->wall_ms = clock_system_ms();
     ret->hash_kind = r->local.config.hash_kind;
     ret->status = own_status(r);
     ret->sync_us = pace_own_sync_us(&r->pace);

@@ -151,7 +151,7 @@ static int load_key(SSL_CTX *context, const struct tls_file *file, const struct 
 static int64_t wall_s_of(const ASN1_TIME *time) {
     int days = 0, seconds = 0;
     if (ASN1_TIME_diff(&days, &seconds, NULL, time) != 1) return 0;
-    return (int64_t)(clock_wall_ms() / 1000) + (int64_t)days * 86400 + seconds;
+    return (int64_t)(clock_system_ms() / 1000) + (int64_t)days * 86400 + seconds;
 }
 
 int64_t tls_chain_end(STACK_OF(X509) * chain) {

@@ -21,7 +21,7 @@ static void waiting_say(struct tls_early early, const struct notify *notify) {
     char now[32], until[32], text[256];
     (void)snprintf(text, sizeof text,
                    "waiting for this host's clock: the time is %s, but %s certificate is not valid until %s",
-                   time_text((int64_t)(clock_wall_ms() / 1000), now), early.own ? "the host's" : "the CA's",
+                   time_text((int64_t)(clock_system_ms() / 1000), now), early.own ? "the host's" : "the CA's",
                    time_text(early.until_wall_s, until));
     log_event(LOG_WARN, "clock_behind", "%s. Set the clock, or replace the certificate if the clock is right", text);
     notify_status(notify, text);

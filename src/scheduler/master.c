@@ -471,6 +471,7 @@ static void master_check_exposure(struct master *m) {
 /* The steps of a tick. Each returns whether it is to be called once more. */
 
 static bool tick_leadership(struct master *m, uint64_t now_ms) {
+    replica_clock_follow(m->lead.replica, now_ms);
     leader_tick(&m->lead, now_ms);
     leader_gap_tick(&m->parts.gap, &m->lead, now_ms);
     lag_note(&m->parts.applied.lag, state_applied_index(m->lead.state), now_ms);

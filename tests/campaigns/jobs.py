@@ -6,7 +6,7 @@ Each job is due every 30 s. The rules:
   twice, early, never-due  A due time gets at most one run, not before its time, and nothing else gets any. A restore makes nothing up.
   not-started              Each due time gets its run while only masters die, and in both nights in which Berlin changes its time.
   not-named                The job's history has each run that did not start.
-  no-alarm, not-made-up    CLOCK stands while the leader's clock is a year ahead. Then each job's latest missed run is made up, as late."""
+  no-alarm                 CLOCK stands while the leader's clock is a year ahead, and each due time still gets its run."""
 import collections
 import dataclasses
 import datetime
@@ -20,7 +20,6 @@ import time
 import judges
 from claims import check
 from faketime import clock_fake, clock_set
-from judges import Span
 from world import World, until
 
 YEAR_S = 365 * 86400
@@ -129,15 +128,14 @@ def year_ahead(size: Size, seconds: int, where) -> tuple:
         time.sleep(1)
         alarms.append(alarm_stands())
         check(world.leading() is leader, "the master with the wrong clock does not lead any more")
-    wrong_clock = Span(leader.name, begin, time.time())
-    world.command("members", "transfer", "2" if leader is world.masters[0] else "1")
+    wrong_clock_s = round(time.time() - begin)
     clock_set(leader, 0)
     time.sleep(size.period_s)
     until("the alarm ends", lambda: not alarm_stands())
     due, lives, history, broken = jobs.finish(jobs.begun)
     broken += [] if all(alarms) else [f"no-alarm: CLOCK was missing {alarms.count(False)} times"]
-    return [*broken, *judges.not_made_up(lives, history, wrong_clock, size.period_s)], {
-        "wrong_clock_s": round(wrong_clock.end - begin), "due_times": len(due), "missing_runs": len(judges.missing(lives, due)),
+    return [*broken, *judges.not_started(lives, due)], {
+        "wrong_clock_s": wrong_clock_s, "due_times": len(due), "missing_runs": len(judges.missing(lives, due)),
         "late_runs": sum(run["late"] for runs in history.values() for run in runs)}
 
 

@@ -110,16 +110,6 @@ def not_named(lives: list, due_times: set, history: dict):
             yield f"not-named: {job} did not start for {due}, and its history does not say so"
 
 
-def not_made_up(lives: list, history: dict, wrong_clock: Span, period_s: int):
-    """Of the due times under a wrong clock only each job's latest runs: afterwards, and marked late."""
-    for job, runs in history.items():
-        first = min((life for life in lives if life.service == job and life.due > wrong_clock.begin), key=lambda life: life.due, default=None)
-        if not first or first.start < wrong_clock.end or first.due + period_s <= wrong_clock.end:
-            yield f"not-made-up: the next run of {job} was {first}"
-        elif not any(run["due_wall_ms"] == first.due * 1000 and run["late"] for run in runs):
-            yield f"not-made-up: {first.task} is not marked late"
-
-
 # ---- a database ----
 
 def rows_missing(missing: list, acknowledged: int):

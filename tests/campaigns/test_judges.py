@@ -82,14 +82,6 @@ def a_missing_run_is_in_the_history() -> None:
         finds(judges.not_named([], {("j", 10)}, {"j": [told]}), *rules)
 
 
-def only_the_latest_run_is_made_up() -> None:
-    def verdict(lives: list, late: bool = True):
-        return judges.not_made_up(lives, {"j": [{"due_wall_ms": life.due * 1000, "late": late} for life in lives]}, Span("m1", 5, 35), 10)
-    finds(verdict([job(30, 36)]))
-    for wrong in verdict([]), verdict([job(30, 36)], late=False), verdict([job(30, 31)]), verdict([job(20, 36), job(30, 37)]):
-        finds(wrong, "not-made-up")
-
-
 def a_database_is_made_once_and_has_all_rows() -> None:
     made = Note("initdb", "h1", 0)
     finds([*judges.rows_missing([], 9), *judges.second_databases([made], {"7"}), *judges.two_writers([])])
@@ -126,6 +118,6 @@ if __name__ == "__main__":
     sys.exit(run([(claim.__name__, claim) for claim in (
         a_copy_more_needs_an_update_or_an_unreachable_machine, an_old_copy_has_ten_seconds, a_copy_ends_only_with_its_machine_or_its_version,
         only_a_server_that_is_down_may_be_silent, no_request_may_fail, a_leader_takes_one_step, a_due_time_gets_one_run,
-        a_missing_run_is_in_the_history, only_the_latest_run_is_made_up, a_database_is_made_once_and_has_all_rows,
+        a_missing_run_is_in_the_history, a_database_is_made_once_and_has_all_rows,
         a_server_returns_only_to_a_host_whose_directory_was_removed, an_exclusive_worker_writes_alone,
         a_server_acknowledges_nothing_that_was_sent_after_its_successor_answered)]))

@@ -103,3 +103,22 @@ def test_the_leaders_clock_alone_starts_no_roll():
         assert len(rolls()) == 1
         advance(bed.masters, 12)
         until("the second roll", lambda: len(rolls()) == 2)
+
+
+def test_an_outvoted_leader_uses_the_time_of_the_majority():
+    bed = Testbed(isolate("test_clock_jump_majority") / "c", masters=3, tls=True)
+    for master in bed.masters:
+        faketime.clock_fake(master, 0)
+
+    def runs():
+        return bed.text("events", "-n", "1000").count("has a new run")
+
+    with bed:
+        leader = until("a leader", bed.cluster.leader)
+        faketime.clock_set(leader, AHEAD_S)
+        until("the alarm", lambda: "uses their time" in bed.text("status", status=ANY), pause=0.5)
+        bed.cli("job", "run", "--name", "tick", "--cron", "* * * * * *", "true")
+        until("the job runs", lambda: runs() >= 2, pause=0.5)
+        assert not is_future(bed.json("job", "ls")[0]["next_due_wall_ms"])
+        dates = [datetime.fromisoformat(row["wall"]) for row in bed.json("log", "ls") if "wall" in row]
+        assert not is_future(max(dates).timestamp() * 1000)

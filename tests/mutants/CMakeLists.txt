@@ -3,7 +3,8 @@ add_executable(conclave_mutant "${PROJECT_SOURCE_DIR}/src/main.c" program.c prog
 target_link_libraries(conclave_mutant PRIVATE conclave_commands conclave_replica_mutants)
 target_link_options(conclave_mutant PRIVATE
   LINKER:--wrap=fence_judge,--wrap=hello_make,--wrap=replica_read,--wrap=state_admit,--wrap=state_apply
-  LINKER:--wrap=replica_clock_agreed,--wrap=services_begin_incarnation,--wrap=dns_cache_get,--wrap=spec_read
+  LINKER:--wrap=replica_clock_agreed,--wrap=replica_clock_follow
+  LINKER:--wrap=services_begin_incarnation,--wrap=dns_cache_get,--wrap=spec_read
   LINKER:--wrap=state_follow,--wrap=volume_install,--wrap=apply_service_restart,--wrap=deployment_put_check
   LINKER:--wrap=service_health_of,--wrap=http_reply_text,--wrap=caller_runs,--wrap=interface_remove
   LINKER:--wrap=run_wait)

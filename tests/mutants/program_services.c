@@ -19,6 +19,13 @@ bool __wrap_replica_clock_agreed(const struct replica *replica, uint64_t wall_ms
     return mutant("clock-trusted") || __real_replica_clock_agreed(replica, wall_ms);
 }
 
+void __real_replica_clock_follow(const struct replica *replica, uint64_t now_ms);
+void __wrap_replica_clock_follow(const struct replica *replica, uint64_t now_ms);
+
+void __wrap_replica_clock_follow(const struct replica *replica, uint64_t now_ms) {
+    if (!mutant("clock-trusted")) __real_replica_clock_follow(replica, now_ms);
+}
+
 void __real_services_begin_incarnation(struct state *state);
 void __wrap_services_begin_incarnation(struct state *state);
 

@@ -68,6 +68,14 @@ uint64_t clock_cpu_us(void) {
     return clock_mono_us();
 }
 
+uint64_t clock_system_ms(void) {
+    return clock_wall_ms();
+}
+
+void clock_wall_follow(uint64_t wall_ms, uint64_t mono_ms, unsigned tolerance_ms) {
+    (void)wall_ms, (void)mono_ms, (void)tolerance_ms;
+}
+
 uint64_t clock_wall_ms(void) {
     return clock_mono_ms();
 }

@@ -26,5 +26,8 @@ enum clocks_verdict {
  * With CLOCKS_DIFFER, *ret_ahead_ms says how far `own` is ahead; it is negative if `own` is behind. */
 enum clocks_verdict clocks_judge(struct clock_reading own, const struct clock_reading *voters, unsigned count,
                                  int64_t *ret_ahead_ms);
+/* Returns the median of the fresh readings if a majority of the voters agrees with it, and otherwise no reading. With
+ * fewer than three voters no clock can be outvoted, so there is never a result. */
+struct clock_reading clocks_majority(const struct clock_reading *voters, unsigned count, uint64_t mono_ms);
 
 #endif

@@ -123,15 +123,25 @@ static struct clock_reading clock_of(const struct peer_healths *p, uint64_t id) 
     return (struct clock_reading){0};
 }
 
-static enum clocks_verdict clocks_compare(const struct peer_healths *p, uint64_t wall_ms, int64_t *ret_ahead_ms) {
+static unsigned voter_clocks(const struct peer_healths *p, struct clock_reading own,
+                             struct clock_reading voters[PEERS_MAX + 1]) {
     const struct raft_configuration *members = core_members(&p->local->core);
-    struct clock_reading own = {wall_ms, clock_mono_ms()}, voters[PEERS_MAX + 1];
     unsigned count = 0;
     for (unsigned i = 0; i < members->n && count <= PEERS_MAX; i++) {
         uint64_t id = members->servers[i].id;
         if (members->servers[i].role == RAFT_VOTER) voters[count++] = id == p->local->id ? own : clock_of(p, id);
     }
-    return clocks_judge(own, voters, count, ret_ahead_ms);
+    return count;
+}
+
+static enum clocks_verdict clocks_compare(const struct peer_healths *p, uint64_t wall_ms, int64_t *ret_ahead_ms) {
+    struct clock_reading own = {wall_ms, clock_mono_ms()}, voters[PEERS_MAX + 1];
+    return clocks_judge(own, voters, voter_clocks(p, own, voters), ret_ahead_ms);
+}
+
+uint64_t peer_healths_majority_wall_ms(const struct peer_healths *p, uint64_t now_ms) {
+    struct clock_reading own = {clock_system_ms(), now_ms}, voters[PEERS_MAX + 1];
+    return clocks_majority(voters, voter_clocks(p, own, voters), now_ms).wall_ms;
 }
 
 bool peer_healths_clock_agreed(const struct peer_healths *p, uint64_t wall_ms) {
@@ -143,13 +153,12 @@ bool peer_healths_clock_agreed(const struct peer_healths *p, uint64_t wall_ms) {
 
 static void clock_alarm(const struct peer_healths *p, struct alarms *ret) {
     int64_t ahead_ms;
-    if (p->count == 0 || clocks_compare(p, clock_wall_ms(), &ahead_ms) != CLOCKS_DIFFER) return;
-    alarms_add(
-        ret, ALARM_CLOCK, 0,
-        "compare the output of `date -u` on the masters and correct the clock; each job will then start its most "
-        "recent missed run",
-        "this master's clock is %lld s %s the other masters, so scheduled jobs do not start while it is the leader",
-        llabs(ahead_ms / 1000), ahead_ms > 0 ? "ahead of" : "behind");
+    if (p->count == 0 || clocks_compare(p, clock_system_ms(), &ahead_ms) != CLOCKS_DIFFER) return;
+    const bool is_outvoted = peer_healths_clock_agreed(p, clock_wall_ms());
+    alarms_add(ret, ALARM_CLOCK, 0, "compare the output of `date -u` on the masters, and correct the wrong clock",
+               "this master's clock is %lld s %s the other masters, so %s", llabs(ahead_ms / 1000),
+               ahead_ms > 0 ? "ahead of" : "behind",
+               is_outvoted ? "it uses their time" : "scheduled jobs do not start while it is the leader");
 }
 
 void peer_healths_alarms(const struct peer_healths *p, struct alarms *ret) {

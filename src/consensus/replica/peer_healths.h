@@ -34,6 +34,7 @@ void peer_healths_marks(struct peer_healths *p, struct peer_mark ret[PEER_MARKS]
  * infinite. */
 uint64_t peer_healths_memory(const struct peer_healths *p);
 bool peer_healths_clock_agreed(const struct peer_healths *p, uint64_t wall_ms);
+uint64_t peer_healths_majority_wall_ms(const struct peer_healths *p, uint64_t now_ms);
 void peer_healths_alarms(const struct peer_healths *p, struct alarms *ret);
 
 #endif

@@ -79,6 +79,15 @@ uint64_t clock_wall_ms(void) {
     return WALL_BEGIN_MS + (shim_host != NULL ? shim_now_us(shim_host) / MS : 0);
 }
 
+uint64_t clock_system_ms(void) {
+    return clock_wall_ms();
+}
+
+/* Simulated masters keep their wrong clocks, which tests the guards that apply when no majority agrees on the time. */
+void clock_wall_follow(uint64_t wall_ms, uint64_t mono_ms, unsigned tolerance_ms) {
+    (void)wall_ms, (void)mono_ms, (void)tolerance_ms;
+}
+
 uint64_t clock_cpu_us(void) {
     return clock_mono_us();
 }
