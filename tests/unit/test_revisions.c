@@ -342,6 +342,21 @@ static void removed_stacks_are_bounded_and_expire(void **unused) {
     assert_true(!state_stack_next(rig.w.state, 0) && !state_saved_version_next(rig.w.state, 0));
 }
 
+static void removed_stacks_are_forgotten_in_order_after_the_clock_is_set_back(void **unused) {
+    (void)unused;
+    char name[16];
+    begin(false);
+    for (int i = 0; i < STACKS_REMOVED_OF_ROLE + 2; i++) {
+        rig.clock_ahead_s = i < STACKS_REMOVED_OF_ROLE ? 3600 : 0;
+        run(200);
+        (void)snprintf(name, sizeof name, "s%d", i);
+        assert_int_equal(put_in(name, name, "web", "v1"), OUTCOME_OK);
+        assert_int_equal(DO(service_remove, .name = (char *)"web"), OUTCOME_OK);
+    }
+    assert_true(state_stack(rig.w.state, "*", "s20") && state_stack(rig.w.state, "*", "s21"));
+    assert_true(!state_stack(rig.w.state, "*", "s1") && state_stack(rig.w.state, "*", "s2"));
+}
+
 static void a_version_that_is_saved_during_a_snapshot_stays_out_of_it(void **unused) {
     (void)unused;
     struct state *loaded = state_new();
@@ -756,6 +771,7 @@ int main(void) {
         TEST(a_renamed_service_stays_until_its_successor_is_up_in_both_directions),
         TEST(an_earlier_deployment_may_repeat_a_later_one_but_not_undo_it),
         TEST(removed_stacks_are_bounded_and_expire),
+        TEST(removed_stacks_are_forgotten_in_order_after_the_clock_is_set_back),
         TEST(a_version_that_is_saved_during_a_snapshot_stays_out_of_it),
         TEST(the_phase_of_a_deployment_only_advances),
         TEST(a_stack_shows_its_latest_active_deployment),

@@ -175,13 +175,19 @@ static uint64_t base_choose(struct apply *a, const struct stack_record *stack, s
 
 /* ---- removed stacks ---- */
 
+/* The clock may have been set back between two removals, so it orders only those that have no log index. */
+static bool was_removed_before(const struct stack_record *a, const struct stack_record *b) {
+    if (a->removed_index != b->removed_index) return a->removed_index < b->removed_index;
+    return a->removed_wall_ms < b->removed_wall_ms;
+}
+
 /* Counts all roles if `role` is NULL. */
 static void removed_limit(struct state *state, const struct stack_record *spared, const char *role, uint32_t limit) {
     const struct stack_record *oldest = NULL;
     uint32_t count = 0;
     for (const struct stack_record *s = NULL; (s = state_stack_next(state, s ? s->number : 0));) {
         if (s == spared || !s->removed_wall_ms || (role && strcmp(s->role, role) != 0)) continue;
-        if (!oldest || s->removed_wall_ms < oldest->removed_wall_ms) oldest = s;
+        if (!oldest || was_removed_before(s, oldest)) oldest = s;
         count++;
     }
     if (oldest && count >= limit) stack_drop(state, oldest);
@@ -192,7 +198,9 @@ void stack_settle(struct apply *a, const struct stack_record *stack) {
     bool exists = stack_latest(stack)->status == REVISION_SUBMITTING || stack_service_after(state, stack, NULL);
     stack_trim(state, stack);
     if (exists == !stack->removed_wall_ms) return;
-    stack_change(state, stack)->removed_wall_ms = exists ? 0 : slot_time(a->wall_ms);
+    struct stack_record *changed = stack_change(state, stack);
+    changed->removed_wall_ms = exists ? 0 : slot_time(a->wall_ms);
+    changed->removed_index = exists || state_config(state)->level < REMOVAL_ORDER_LEVEL ? 0 : a->index;
     if (exists) return;
     latest_supersede(a, stack);
     for (uint32_t r = 0; r < stack->revision_count; r++)

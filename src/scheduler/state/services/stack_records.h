@@ -13,7 +13,8 @@
     X(1020, tested_wall_ms, U64) /* these three describe its last restore test (backups/restore_tests.h); 0: none */   \
     X(1021, test_duration_ms, U64)                                                                                     \
     X(1022, test_error, TEXT)                                                                                          \
-    X(1310, point_floor, U64) /* restore points up to this number belong to a deleted history */
+    X(1310, point_floor, U64)   /* restore points up to this number belong to a deleted history */                     \
+    X(1320, removed_index, U64) /* of the entry that removed it; 0: it has services, or that was below level 6 */
 
 #define REVISION_RECORD(X)                                                                                             \
     X(1, number, U64)                                                                                                  \

@@ -13,6 +13,7 @@
 
 #define STACK_REVISIONS_LEVEL  4
 #define STAGING_LEVEL          5 /* uploads, pulls, rollbacks and removals have tickets */
+#define REMOVAL_ORDER_LEVEL    6 /* removed stacks are ordered by the log, and not by the clock */
 #define STACK_REVISIONS        10
 #define STACK_REMOVED_KEEP_MS  86400000
 #define STACKS_REMOVED_OF_ROLE 20 /* beyond these two limits, the stack that was removed first is forgotten */
