@@ -174,6 +174,24 @@ def a_host_that_never_returns_halts_the_roll(site: Site) -> None:
     site.await_health()
 
 
+def a_resumed_roll_reboots_a_host_only_if_it_has_not_rebooted(site: Site) -> None:
+    worker = site.machines[-1]
+    site.stays_off, site.reboots = {worker.name}, []
+    ignores_reboots = worker.path("/usr/local/bin/systemctl")
+    ignores_reboots.write_text('#!/bin/sh\n[ "$1" = reboot ] || exec /bin/systemctl "$@"\n')
+    ignores_reboots.chmod(0o755)
+    assert "has not returned" in site.text(*ROLL, worker.name, "--reboot", "--timeout", "20s", "--yes", status=HALTED)
+    ignores_reboots.unlink()
+    assert not site.reboots and "has not returned" in site.text("operation", "resume", status=HALTED)
+    until("the reboot", lambda: site.reboots, PATIENCE)
+    assert "has not responded" in site.text("operation", "resume", status=HALTED)
+    site.restore_power(worker)
+    until("the agent returns", lambda: all(agent.get("connected") for agent in site.json("agent", "ls")), PATIENCE)
+    site.cli("operation", "resume")
+    assert site.reboots == [worker.name] and "1 host done" in site.must("operation", "show")
+    site.await_health()
+
+
 def a_roll_waits_for_work_that_cannot_be_repeated(site: Site) -> None:
     batch = site.must("batch", "run", "--no-requeue", "--detach", "until [ -e /srv/finish ]; do sleep 0.2; done")
     notes = until("the plan", lambda: [n for n in site.json(*ROLL, "--reboot", "--plan")["notes"] if "batch" in n])
@@ -296,6 +314,7 @@ LONG = [
     a_failing_command_halts_and_a_resume_continues,
     a_command_that_hangs_is_stopped,
     a_host_that_never_returns_halts_the_roll,
+    a_resumed_roll_reboots_a_host_only_if_it_has_not_rebooted,
     a_roll_waits_for_work_that_cannot_be_repeated,
     a_long_grace_period_does_not_halt_a_roll,
     a_schedule_repeats_a_roll_until_its_author_loses_admin,

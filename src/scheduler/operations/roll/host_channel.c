@@ -176,6 +176,10 @@ struct host_reply *host_ask(struct host_channel *c, const RollHost *host, const 
     return &e->reply;
 }
 
+void host_replies_forget(struct host_channel *c) {
+    c->count = 0;
+}
+
 void host_channel_tick(struct host_channel *c, uint64_t now_ms) {
     const struct leader *lead = c->parts->lead;
     inbox_tick(&c->inbox, state_op_unfinished(lead->state, OP_UPGRADE) != NULL, now_ms);

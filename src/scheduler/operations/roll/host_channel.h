@@ -31,5 +31,7 @@ struct inbox *host_channel_inbox(struct host_channel *c);
 /* Repeats the order at intervals, sends its package if the host lacks it, and returns the latest reply. Call it until
  * the step has ended. The result is valid until the next call. */
 struct host_reply *host_ask(struct host_channel *c, const RollHost *host, const HostOrder *order);
+/* Forgets the replies of all hosts, so that an order that is asked again gets a current one. */
+void host_replies_forget(struct host_channel *c);
 
 #endif

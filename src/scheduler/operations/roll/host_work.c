@@ -11,11 +11,11 @@
 #define TRANSFERS_AT_ONCE 8
 #define STEADY_MS         5000 /* for which a new version must work before it is confirmed */
 
-static HostOrder order_make(const struct roll *r, Conclave__HostStep__Order__Work work) {
+static HostOrder order_make(const struct roll *r, Conclave__HostStep__Order__Work work, uint64_t attempt) {
     HostOrder order = CONCLAVE__HOST_STEP__ORDER__INIT;
     /* The time tells this cluster's steps from those of an earlier cluster on the same hosts. */
     order.id = builder_text(r->scratch, "%" PRIu64 "-%" PRIu64 "-%" PRIu64 "-%d", r->run->op->created_wall_ms,
-                            r->run->op->number, r->progress->attempt, work);
+                            r->run->op->number, attempt, work);
     order.work = work;
     order.package = r->plan->package;
     order.command = work == HOST_WORK(RUN) ? r->plan->request->command : NULL;
@@ -32,7 +32,7 @@ static void reply_count(const struct roll *r, const char *name, const struct hos
 }
 
 struct work_state hosts_store_package(struct roll *r) {
-    const HostOrder order = order_make(r, HOST_WORK(STORE));
+    const HostOrder order = order_make(r, HOST_WORK(STORE), r->progress->attempt);
     struct work_state state = {0};
     for (const struct master_health *m = r->masters.health.masters;
          m < r->masters.health.masters + r->masters.health.count; m++) {
@@ -60,8 +60,24 @@ static uint8_t check_marks(const struct roll *r, const RollHost *host, const str
     return MARK_CHECKED | (reboots ? MARK_REBOOTS : 0) | (has_work ? 0 : MARK_DONE | MARK_SKIPPED);
 }
 
+/* Any other reply means that the host has not rebooted, so it gets another turn. */
+struct work_state wave_reboots_review(struct roll *r) {
+    HostOrder order = order_make(r, HOST_WORK(REBOOT), r->progress->reboot_attempt);
+    struct work_state state = {0};
+    FIELD_SET(&order, report_only, true);
+    for (size_t i = 0; i < r->progress->n_wave; i++) {
+        const RollHost *host = wave_host(r, i);
+        uint8_t *marks = &r->marks[r->progress->wave[i]];
+        if ((*marks & MARK_DONE) || host_is_gone(r, host)) continue;
+        const struct host_reply *reply = host_ask(r->run->parts->hosts, host, &order);
+        if (reply->state == HOST_STATE(SUCCEEDED)) *marks |= MARK_DONE;
+        if (!reply->state && !state.pending) state.pending = roll_host_name(r->state, host);
+    }
+    return state;
+}
+
 struct work_state hosts_check(struct roll *r) {
-    const HostOrder order = order_make(r, HOST_WORK(CHECK));
+    const HostOrder order = order_make(r, HOST_WORK(CHECK), r->progress->attempt);
     size_t places = roll_is_upgrade(r->plan) ? TRANSFERS_AT_ONCE : CHECKS_AT_ONCE;
     struct work_state state = {0};
     for (size_t i = 0; i < r->plan->n_hosts && places > 0; i++) {
@@ -97,9 +113,11 @@ static uint8_t success_marks(const struct roll *r, const HostOrder *order, uint8
 
 struct work_state wave_work(struct roll *r, bool may_start) {
     const bool reboots = r->progress->phase == ROLL_PHASE(REBOOT);
-    HostOrder order = order_make(r, reboots                    ? HOST_WORK(REBOOT)
-                                    : roll_is_upgrade(r->plan) ? HOST_WORK(INSTALL)
-                                                               : HOST_WORK(RUN));
+    HostOrder order = order_make(r,
+                                 reboots                    ? HOST_WORK(REBOOT)
+                                 : roll_is_upgrade(r->plan) ? HOST_WORK(INSTALL)
+                                                            : HOST_WORK(RUN),
+                                 r->progress->attempt);
     struct work_state state = {0};
     order.has_report_only = order.report_only = !may_start;
     if (order.work == HOST_WORK(RUN) && r->run->op->canceling) FIELD_SET(&order, verdict, HOST_VERDICT(ABORT));

@@ -13,6 +13,8 @@ struct work_state {
 
 /* Gives the package to all masters, so that any leader can send it. */
 struct work_state hosts_store_package(struct roll *r);
+/* Asks the hosts of the last wave about the reboot that the roll has halted in, and marks those that have rebooted. */
+struct work_state wave_reboots_review(struct roll *r);
 /* Checks some of the hosts that are not checked yet. */
 struct work_state hosts_check(struct roll *r);
 /* Runs the command, installs the package or reboots, as the phase says. */

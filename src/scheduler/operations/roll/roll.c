@@ -57,6 +57,8 @@ static void phase_set(struct roll *r, Conclave__Roll__Progress__Phase phase, enu
 static void roll_halt(struct roll *r, const char *why) {
     for (size_t i = 0; i < r->plan->n_hosts; i++)
         r->marks[i] &= (uint8_t)~MARK_CHECKED;
+    if (r->progress->phase == ROLL_PHASE(REBOOT)) FIELD_SET(r->progress, reboot_attempt, r->progress->attempt);
+    if (r->progress->reboot_attempt) host_replies_forget(r->run->parts->hosts);
     FIELD_SET(r->progress, attempt, r->progress->attempt + 1);
     phase_set(r, ROLL_PHASE(CHECK), HOLD_NONE);
     if (r->run->op->canceling)
@@ -106,7 +108,11 @@ static void hosts_prepare(struct roll *r) {
         return;
     }
     if (package) work = hosts_store_package(r);
-    if (!work.pending && !work.failure) work = hosts_check(r);
+    /* A host keeps only its last result, so the outcome of a reboot is stored before any check is ordered. */
+    if (r->progress->reboot_attempt)
+        work = wave_reboots_review(r);
+    else if (!work.pending && !work.failure)
+        work = hosts_check(r);
     if (work.failure && package && pending_count(r) == r->plan->n_hosts) {
         op_end(r->run, OP_FAILED, "%s. No host was changed", work.failure);
     } else if (work.failure) {
@@ -116,6 +122,9 @@ static void hosts_prepare(struct roll *r) {
                                   work.pending));
     } else if (work.pending) {
         op_wait(r->run, "%s is being checked", work.pending);
+    } else if (r->progress->reboot_attempt) {
+        r->progress->reboot_attempt = 0;
+        op_advance(r->run, "%s is responding again", wave_name(r));
     } else if (forecast_is_ready(r)) {
         phase_set(r, ROLL_PHASE(SELECT), HOLD_NONE);
         op_advance(r->run, "the hosts have passed their checks");
