@@ -88,6 +88,29 @@ def test_a_repository_without_a_server_is_recognized_by_its_commits(site):
     assert status == 0 and WARNING not in said
 
 
+def test_two_directories_of_one_repository_are_told_apart_unless_the_file_has_moved(site):
+    def git(words: str) -> None:
+        tool("git", "-C", WHERE / "mono", "-c", "user.name=a", "-c", "user.email=a@b", *words.split())
+
+    warning = "was last deployed from the directory 'shop/app' of this git repository, but this file is in 'blog/app'"
+    shop, blog = checkout(site, "mono", folder="shop/app"), checkout(site, "mono", folder="blog/app")
+    tools = checkout(site, "mono", folder="tools")
+    for words in "init -q", "add .", "commit -q -m first", "clone -q . ../mono-clone":
+        git(words)
+    assert typed(site, shop, "compose create")[0] == 0
+    for line in "compose down", "compose up -d", "down":
+        status, said = typed(site, blog, line)
+        assert status != 0 and warning in said and "[y/N]" in said, said
+    assert warning in site.cli("compose", "-f", blog / "compose.yaml", "stop").stderr
+    git("mv shop store")
+    git("commit -q -m moved")
+    for directory, line in ((WHERE / "mono-clone/shop/app", "compose stop"), (tools, "compose -p app stop"),
+                            (WHERE, "compose -f mono-clone/shop/app/compose.yaml stop"),
+                            (WHERE / "mono/store/app", "compose down")):
+        status, said = typed(site, directory, line)
+        assert status == 0 and "last deployed" not in said, (line, said)
+
+
 def test_the_change_is_made_after_a_confirmation_or_without_a_terminal(site):
     status, said = typed(site, site.blog, "compose stop", b"y\n")
     assert status == 0 and said.count("[y/N]") == 1 and not site.copies("docker-web")

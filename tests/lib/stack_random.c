@@ -87,6 +87,7 @@ struct made stack_random(struct draw *draw, const struct state *state) {
     Conclave__Log__Deployment d = CONCLAVE__LOG__DEPLOYMENT__INIT;
     d.ticket = state_last_ticket(state) - (below(draw, 4) == 0);
     d.message = d.commit = d.repository = name;
+    d.directory = state_config(state)->level >= DEPLOYMENT_PROTECTION_LEVEL ? name : NULL;
     d.has_atomic = d.atomic = below(draw, 2);
     d.has_more = d.more = below(draw, 3) == 0;
     d.replaces = &name;

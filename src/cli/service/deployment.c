@@ -2,7 +2,6 @@
 #include "cli/service/deployment.h"
 
 #include <inttypes.h>
-#include <libgen.h>
 
 #include "base/check.h"
 #include "cli/image/words.h"
@@ -73,11 +72,7 @@ int deployment_begin(struct deployment *d, bool plan_only) {
     const struct project *p = d->project;
     int rc = flags_check(d);
     if (rc == 0 && !plan_only && ticket_take(d)) rc = err_wrap(&p->client->err, "nothing was changed");
-    if (rc == 0 && p->is_stack) {
-        char *path = arena_strndup(&p->client->arena, p->path, strlen(p->path));
-        CHECK(path);
-        d->origin = git_origin_find(&p->client->arena, dirname(path));
-    }
+    if (rc == 0 && p->is_stack) d->origin = git_origin_find(&p->client->arena, p->path);
     p->client->repository_confirmed |= plan_only || d->confirmed;
     if (rc == 0 && stack_count(d)) rc = repository_check_project(p, p->source);
     deployment_announce(d, false, NULL, 0);
@@ -95,11 +90,13 @@ void deployment_announce(const struct deployment *d, bool more, const char *cons
                               .more = more,
                               .claim = c->ticket && !d->is_incidental,
                               .message = d->message,
-                              .repository = d->origin.repository};
+                              .repository = d->origin.repository,
+                              .directory = c->submits ? d->origin.directory : NULL}; /* both need level 6 */
     if (d->origin.commit)
         args->commit = word_format(&c->arena, "%s%s", d->origin.commit, d->origin.dirty ? "-dirty" : "");
     size_t used =
         ESCAPE_BYTES * (strlen(args->message ? args->message : "") + strlen(args->repository ? args->repository : ""));
+    if (args->directory) used += ESCAPE_BYTES * strlen(args->directory);
     buf_init(&names, CLIENT_ANSWER_MAX);
     for (size_t i = 0; i < count && used < REPLACED_BYTES; i++) {
         (void)buf_printf(&names, "%s%s", i ? "," : "", replaced[i]);

@@ -9,12 +9,18 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "cli/image/words.h"
 #include "cli/service/notes/note_filter.h"
 #include "cli/service/stack_client.h"
 #include "cli/term/confirm.h"
 #include "cli/term/program.h"
+#include "scheduler/state/services/stacks.h"
+#include "wire/utf8.h"
 
 #define LINE_BYTES 8192 /* A URL may contain a long token. */
+
+#define OTHER_APPLICATION                                                                                              \
+    "this command affects that stack's services and volumes, so give a different application its own name with -p"
 
 #define GIT(directory, line, ...)                                                                                      \
     program_first_line((const char *const[]){"git", "--no-optional-locks", "-C", directory, __VA_ARGS__, NULL}, line,  \
@@ -83,17 +89,31 @@ static bool repository_find(const char *directory, char ret[GIT_REPOSITORY_BYTES
     return true;
 }
 
-struct git_origin git_origin_find(struct arena *arena, const char *directory) {
+static const char *directory_of(struct arena *arena, const char *path) {
+    return dirname(word_format(arena, "%s", path));
+}
+
+/* Returns NULL for the standard input, and for a name that a revision cannot store. */
+static const char *directory_in_repository(struct arena *arena, const char *path) {
+    char line[REVISION_TEXT_MAX + 1];
+    if (!strcmp(path, "-") || !GIT(directory_of(arena, path), line, "rev-parse", "--show-prefix")) return NULL;
+    suffix_remove(line, "/");
+    return *line ? utf8_repair(word_format(arena, "%s", line)) : ".";
+}
+
+struct git_origin git_origin_find(struct arena *arena, const char *path) {
+    const char *directory = directory_of(arena, path);
     struct git_origin origin = {0};
     char line[LINE_BYTES];
     if (!GIT(directory, line, "rev-parse", "--git-dir")) return origin;
     if (GIT(directory, line, "rev-parse", "--verify", "HEAD")) origin.commit = arena_strndup(arena, line, strlen(line));
     if (repository_find(directory, line)) origin.repository = arena_strndup(arena, line, strlen(line));
+    if (origin.repository) origin.directory = directory_in_repository(arena, path);
     origin.dirty = origin.commit && GIT(directory, line, "status", "--porcelain", "--untracked-files=no") && *line;
     return origin;
 }
 
-/* ---- another repository ---- */
+/* ---- another repository or directory ---- */
 
 /* A deployment from outside any repository must not hide the one before it. */
 static const RevisionRow *last_with_repository(const struct stack_ref *stack) {
@@ -108,40 +128,63 @@ static bool is_local(const char *repository) {
     return *repository == '/' || !strncmp(repository, "local:", strlen("local:"));
 }
 
-/* A repository without a server changes its name when it is cloned or published, but it keeps its commits. */
-static bool is_same(const RevisionRow *last, const char *directory, const char *now) {
-    char line[LINE_BYTES], commit[80];
-    if (!strcmp(last->repository, now)) return true;
-    if (!last->commit || (!is_local(last->repository) && !is_local(now))) return false;
-    (void)snprintf(commit, sizeof commit, "%.*s^{commit}", (int)strspn(last->commit, "0123456789abcdef"), last->commit);
-    return GIT(directory, line, "rev-parse", "--quiet", "--verify", commit);
+/* Omits the suffix "-dirty", and anything that git could take for an option. */
+static const char *commit_of(struct arena *arena, const RevisionRow *revision) {
+    return word_format(arena, "%.*s", (int)strspn(revision->commit, "0123456789abcdef"), revision->commit);
 }
 
-static int role_check(const struct stack_ref *stack, const char *directory) {
+/* A repository without a server changes its name when it is cloned or published, but it keeps its commits. */
+static bool is_same(struct arena *arena, const RevisionRow *last, const char *directory, const char *now) {
+    char line[LINE_BYTES];
+    if (!strcmp(last->repository, now)) return true;
+    if (!last->commit || (!is_local(last->repository) && !is_local(now))) return false;
+    return GIT(directory, line, "rev-parse", "--quiet", "--verify",
+               word_format(arena, "%s^{commit}", commit_of(arena, last)));
+}
+
+/* Whether a commit since the last deployment has moved the file out of that deployment's directory. */
+static bool has_moved(struct arena *arena, const RevisionRow *last, const char *path) {
+    char line[LINE_BYTES]; /* R100 TAB OLD TAB NEW */
+    const char *slash = strrchr(path, '/');
+    if (!last->commit || !GIT(directory_of(arena, path), line, "-c", "core.quotePath=false", "log", "--follow",
+                              "--diff-filter=R", "--name-status", "--format=",
+                              word_format(arena, "%s..HEAD", commit_of(arena, last)), "--", slash ? slash + 1 : path))
+        return false;
+    const char *tab = strchr(line, '\t');
+    return tab && !strcmp(dirname(word_format(arena, "%.*s", (int)strcspn(tab + 1, "\t"), tab + 1)), last->directory);
+}
+
+/* `is_used`: the file defines this stack, so its directory matters too. */
+static int role_check(const struct stack_ref *stack, const char *path, bool is_used) {
     struct service_client *c = stack->client;
     char now[GIT_REPOSITORY_BYTES], question[STACK_NAME_MAX + 32];
     const RevisionRow *last = last_with_repository(stack);
     if (!last || !*last->repository) return 0;
+    const char *directory = directory_of(&c->arena, path);
     bool is_known = repository_find(directory, now);
-    if (is_known && is_same(last, directory, now)) return 0;
-    service_warn("stack %s was last deployed from the git repository %s, but this file is from %s; this command "
-                 "affects that stack's services and volumes, so give a different application its own name with -p",
-                 stack->name, last->repository, is_known ? now : "no known repository");
+    if (is_known && is_same(&c->arena, last, directory, now)) {
+        const char *own = is_used && last->directory ? directory_in_repository(&c->arena, path) : NULL;
+        if (!own || !strcmp(own, last->directory) || has_moved(&c->arena, last, path)) return 0;
+        service_warn("stack %s was last deployed from the directory '%s' of this git repository, but this file is in "
+                     "'%s'; " OTHER_APPLICATION,
+                     stack->name, last->directory, own);
+    } else {
+        service_warn(
+            "stack %s was last deployed from the git repository %s, but this file is from %s; " OTHER_APPLICATION,
+            stack->name, last->repository, is_known ? now : "no known repository");
+    }
     if (c->repository_confirmed || !is_known || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) return 0;
     (void)snprintf(question, sizeof question, "Change stack %s anyway?", stack->name);
     c->repository_confirmed = confirm(question);
     return c->repository_confirmed ? 0 : err_set(&c->err, ERR_EXISTS, "the command was canceled");
 }
 
-static int repository_check(struct service_client *c, const char *stack, const char *path) {
+static int repository_check(struct service_client *c, const char *stack, const char *path, bool is_used) {
     if (c->repository_checked || c->shows_only) return 0;
     c->repository_checked = true;
-    char *copy = arena_strndup(&c->arena, path, strlen(path));
-    CHECK(copy);
-    const char *directory = dirname(copy);
-    int rc = c->roles.count ? 0 : role_check(&(struct stack_ref){c, stack, c->role}, directory);
+    int rc = c->roles.count ? 0 : role_check(&(struct stack_ref){c, stack, c->role}, path, is_used);
     for (size_t i = 0; rc == 0 && i < c->roles.count; i++)
-        rc = role_check(&(struct stack_ref){c, stack, c->roles.items[i]}, directory);
+        rc = role_check(&(struct stack_ref){c, stack, c->roles.items[i]}, path, is_used);
     return rc;
 }
 
@@ -159,11 +202,11 @@ static int repository_check_here(struct service_client *c, const char *stack) {
     free(p);
     if (!is_its_stack && !selected) return 0;
     c->repository_confirmed |= !is_its_stack;
-    return repository_check(c, stack, project_usual_file());
+    return repository_check(c, stack, project_usual_file(), is_its_stack);
 }
 
 int repository_check_project(const struct project *p, const char *stack) {
-    return p->path ? repository_check(p->client, stack, p->path) : repository_check_here(p->client, stack);
+    return p->path ? repository_check(p->client, stack, p->path, true) : repository_check_here(p->client, stack);
 }
 
 int repository_check_service(struct service_client *c, const ServiceView *view) {

@@ -16,6 +16,7 @@ static void options_describe(struct up *u) {
     m->message = (char *)args->message;
     m->commit = (char *)args->commit;
     m->repository = (char *)args->repository;
+    m->directory = (char *)args->directory;
     m->has_adopt = m->adopt = u->client->adopts;
     m->has_no_deps = m->no_deps = put->no_deps;
     m->has_no_start = m->no_start = put->no_start;

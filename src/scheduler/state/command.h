@@ -200,6 +200,7 @@
     X(log, batch_change, 1813, 6)                                                                                      \
     X(log, command, 6, 6)                                                                                              \
     X(log, deployment, 1400, 6)                                                                                        \
+    X(log, deployment, 1320, 6)                                                                                        \
     X(log, deployment, 1300, 6)                                                                                        \
     X(log, stack_rollback, 1300, 6)                                                                                    \
     X(log, stack_rollback, 1301, 6)                                                                                    \

@@ -78,10 +78,11 @@ static int service_read(struct submission *s, size_t index, struct arena *arena,
 }
 
 static int options_check(const Intent *intent, struct err *err) {
-    const char *texts[] = {intent->source, intent->message, intent->commit, intent->repository};
+    const char *texts[] = {intent->source, intent->message, intent->commit, intent->repository, intent->directory};
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
         if (texts[i] && strlen(texts[i]) > REVISION_TEXT_MAX)
-            return err_set(err, ERR_INVALID, "source, message, commit and repository must be at most %d bytes each",
+            return err_set(err, ERR_INVALID,
+                           "source, message, commit, repository and directory must be at most %d bytes each",
                            REVISION_TEXT_MAX);
     if (intent->n_services > DEPLOYMENT_SERVICES_MAX)
         return err_set(err, ERR_LIMIT, "A deployment can change at most %d services", DEPLOYMENT_SERVICES_MAX);

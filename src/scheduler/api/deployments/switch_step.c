@@ -53,7 +53,8 @@ static struct api_args revision_arguments(const struct run *r) {
                              .atomic = intent->atomic,
                              .message = intent->message,
                              .commit = intent->commit,
-                             .repository = intent->repository};
+                             .repository = intent->repository,
+                             .directory = intent->directory};
 }
 
 static struct api_args put_arguments(const struct run *r, bool is_trial) {

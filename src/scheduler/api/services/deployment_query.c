@@ -48,10 +48,11 @@ int deployment_query_read(const struct call *call, struct arena *arena, Conclave
     if (!text_copy(arena, args->has_message, args->message, &d.message) ||
         !text_copy(arena, args->has_commit, args->commit, &d.commit) ||
         !text_copy(arena, args->has_repository, args->repository, &d.repository) ||
+        !text_copy(arena, args->has_directory, args->directory, &d.directory) ||
         !text_copy(arena, args->has_replaces, args->replaces, &names))
         return err_set(err, ERR_LIMIT, "The request is too large");
     if (!(args->has_ticket || args->has_atomic || args->has_more || args->has_claim || d.message || d.commit ||
-          d.repository || names))
+          d.repository || d.directory || names))
         return 0;
     d.ticket = args->ticket;
     d.has_atomic = d.atomic = args->atomic;

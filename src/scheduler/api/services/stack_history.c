@@ -42,6 +42,7 @@ static void revision_write(struct json_writer *w, const struct state *state, con
     text_write(w, "message", r->message);
     text_write(w, "commit", r->commit);
     text_write(w, "repository", r->repository);
+    text_write(w, "directory", r->directory);
     member_bool(w, "atomic", r->atomic);
     number_write(w, "restored", r->restored);
     number_write(w, "ticket", r->ticket);

@@ -28,6 +28,8 @@ static enum outcome_code ticket_check(struct apply *a, const Conclave__Log__Depl
     if (is_too_long(d->message) || is_too_long(d->commit) || is_too_long(d->repository))
         return apply_refuse(a, "A revision's message, commit and repository must be at most %d bytes each",
                             REVISION_TEXT_MAX);
+    if (is_too_long(d->directory))
+        return apply_refuse(a, "A revision's directory must be at most %d bytes", REVISION_TEXT_MAX);
     if (d->n_replaces > SERVICE_PUTS_MAX || d->n_removes > d->n_replaces)
         return apply_refuse(a, "A deployment can replace at most %d services", SERVICE_PUTS_MAX);
     for (uint32_t i = 0; stack && i < stack->revision_count; i++) {

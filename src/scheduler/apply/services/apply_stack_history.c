@@ -154,6 +154,7 @@ static struct revision *snapshot_take(struct apply *a, const struct stack_record
         text_set(&snapshot->failure, "it contains changes from a deployment that did not succeed");
     }
     if (latest) text_set(&snapshot->repository, latest->repository);
+    if (latest) text_set(&snapshot->directory, latest->directory);
     revision_members_set(a->state, snapshot, members.items, members.count);
     return snapshot;
 }
@@ -234,6 +235,7 @@ static struct revision *deployment_record(struct apply *a, const struct stack_re
     text_set(&revision->message, d->message);
     text_set(&revision->commit, d->commit);
     text_set(&revision->repository, d->repository);
+    text_set(&revision->directory, d->directory);
     free(before.items);
     return revision;
 }

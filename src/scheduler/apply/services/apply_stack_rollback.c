@@ -97,6 +97,7 @@ static void plan_apply(struct apply *a, const struct revision *target, const str
     text_set(&revision->message, target->message);
     text_set(&revision->commit, target->commit);
     text_set(&revision->repository, target->repository);
+    text_set(&revision->directory, target->directory);
     text_set(&revision->notes, (const char *)plan->notes.data);
     items_restore(a, target, plan);
     /* A service whose update has failed may still be returning to the target by itself. */

@@ -37,7 +37,8 @@
     X(18, notes, TEXT)          /* one per line */                                                                     \
     X(940, data_ticket, U64)    /* of a rollback with data: the ticket in the points that it set aside */              \
     X(941, data_restored, FLAG) /* that rollback has replaced all of its data */                                       \
-    X(942, point_count, U32)    /* volumes whose data was saved right before this revision */
+    X(942, point_count, U32)    /* volumes whose data was saved right before this revision */                          \
+    X(1320, directory, TEXT)    /* of the Compose file in `repository`; "." for its root */
 
 /* The fields that a saved version keeps of VERSION_RECORD, and those that it adds. */
 #define SAVED_VERSION_RECORD(X) SAVED_VERSION_KEPT(X) SAVED_VERSION_ADDED(X)

@@ -18,7 +18,7 @@
 #define STACK_REMOVED_KEEP_MS  86400000
 #define STACKS_REMOVED_OF_ROLE 20 /* beyond these two limits, the stack that was removed first is forgotten */
 #define STACKS_REMOVED_MAX     1000
-#define REVISION_TEXT_MAX      255 /* bytes of a message, commit or repository */
+#define REVISION_TEXT_MAX      255 /* bytes of a message, commit, repository or directory */
 #define REVISION_FAILURE_MAX   500
 #define REVISION_NOTES_MAX     16384
 #define REVISION_MEMBER_BYTES  13
