@@ -240,6 +240,22 @@ def test_a_wrong_secret_from_a_file_can_be_corrected(site):
     assert site.shell("web", "cat /run/secrets/key") == "right"
 
 
+def test_a_rejected_rollback_withdraws_the_values_from_files(site):
+    shared = f"{site.name}-shared"
+    pathlib.Path("key").write_text("value")
+    site.typed("secret", "set", shared, "key")
+    secrets = {"key": {"file": "key"}, shared: {"external": True}}
+    site.write({"web": {"secrets": list(secrets), **IDLE}}, secrets=secrets)
+    site.up()
+    site.typed("down")
+    site.typed("secret", "rm", shared)
+    assert f"{site.name}_key: create" in site.typed("stack", "rollback", "--from-files", status=1)
+    assert f"{site.name}_key" not in site.must("secret", "ls")
+    site.typed("secret", "set", shared, "key")
+    site.typed("stack", "rollback", "--from-files")
+    assert f"{site.name}_key" in site.must("secret", "ls")
+
+
 def test_a_server_that_exits_with_0_fails_an_atomic_deployment(site):
     web = {"network_mode": "bridge", "ports": ["8070:80"], "restart": "on-failure"}
     site.write({"web": web})

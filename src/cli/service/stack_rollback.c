@@ -28,9 +28,11 @@ struct rollback {
     struct waiting waiting;
     struct stack_ref stack;
     struct rollback_secrets secrets;
+    struct values_plan uploads; /* of --from-files */
     uint64_t to;
     const VolumeJob *restore; /* that has finished, or NULL */
     bool preparation_failed;  /* the volume job has ended without changing any data or version */
+    bool uses_uploads;        /* the masters may have accepted the rollback */
     bool force, plan_only, from_files, with_data, skip_unreachable_data, evict;
     bool is_automatic; /* it undoes the caller's own change, so the plan needs no review */
 };
@@ -94,7 +96,7 @@ static int values_supply(struct rollback *r, Plan **plan) {
             const struct stack_value *value = missing ? stack_value_find(&r->project.stack, o->name) : NULL;
             if (!value) continue;
             service_say(c, "%s: create from %s", value->name, value->source);
-            rc = value_upload(c, (*plan)->role, value);
+            rc = value_upload(c, &r->uploads, (*plan)->role, value);
             if (rc == 0) correction_note(value, (*plan)->role, "is uploaded only once from");
             supplied = true;
         }
@@ -132,7 +134,7 @@ static int plan_submit(struct rollback *r, Plan *plan) {
     Plan *result = NULL;
     bool unsure = false;
     int rc = rollback_send(r, plan, &result, &unsure);
-    c->sent = rc == 0 || unsure;
+    r->uses_uploads = c->sent = rc == 0 || unsure;
     bool only_took_ticket = rc == 0 && result->revision == plan->revision && !result->job;
     if (only_took_ticket) result->changed = false;
     if (rc == 0) *plan = *result;
@@ -215,6 +217,7 @@ static int data_follow(struct rollback *r, Plan *plan) {
     int rc = volume_job_await(c, plan->job, r->waiting.ms, &job);
     if (job && job->revision) plan->revision = job->revision;
     r->preparation_failed = job && !strcmp(job->state, "failed") && !job->committed && !job->revision;
+    if (r->preparation_failed) r->uses_uploads = false;
     if (rc && !r->evict) eviction_suggest(job);
     if (rc) return rc;
     CHECK(job);
@@ -319,6 +322,10 @@ int stack_rollback_main(int argc, char **argv) {
     int rest, code;
     if (service_client_begin(&r.client, table, argc, argv, &rest, &code)) return code;
     int rc = rollback(&r, rest < argc ? argv[rest] : NULL);
+    if (r.uploads.first && r.client.ticket && !r.uses_uploads) {
+        stack_report("note: withdrawing the uploaded values; pass --from-files again when you retry");
+        values_withdraw(&r.client, &r.uploads);
+    }
     project_done(&r.project);
     return service_client_end(&r.client, rc);
 }

@@ -77,9 +77,14 @@ static int value_send(struct service_client *c, const struct planned_value *p, b
     return secret_send(c, p->role, p->name, &put, dry_run, ret);
 }
 
-int value_upload(struct service_client *c, const char *role, const struct stack_value *value) {
+int value_upload(struct service_client *c, struct values_plan *plan, const char *role,
+                 const struct stack_value *value) {
     Conclave__Secrets__Changed *changed = NULL;
-    return value_send(c, &(struct planned_value){.role = role, .name = value->name, .value = value}, false, &changed);
+    struct planned_value *p = arena_alloc(&c->arena, sizeof *p);
+    CHECK(p);
+    *p = (struct planned_value){plan->first, role, value->name, value, .ticket = c->ticket};
+    plan->first = p;
+    return value_send(c, p, false, &changed);
 }
 
 bool value_differs(struct service_client *c, const char *role, const struct stack_value *value) {

@@ -28,8 +28,8 @@ int values_apply(struct service_client *c, const struct values_plan *plan);
 void values_withdraw(struct service_client *c, const struct values_plan *plan);
 /* Names the edits that have not arrived after all, because a copy has written to their volume since the plan. */
 void values_confirm(struct service_client *c, const struct values_plan *plan);
-/* Sets one value of the file in the role. */
-int value_upload(struct service_client *c, const char *role, const struct stack_value *value);
+/* Sets one value of the file in the role, and adds it to the plan for values_withdraw. */
+int value_upload(struct service_client *c, struct values_plan *plan, const char *role, const struct stack_value *value);
 /* Whether the role is known to have another value under the same name. */
 bool value_differs(struct service_client *c, const char *role, const struct stack_value *value);
 /* Returns the version that the value has or would get in the role, or 0 if that is unknown. */
