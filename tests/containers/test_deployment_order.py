@@ -184,6 +184,31 @@ def test_a_deployment_wins_if_an_earlier_one_lands_after_its_plan(bed):
     assert "last" in wanted(bed, "late-web")["command"]
 
 
+@pytest.mark.parametrize("stack, command", [("kept", UP), ("keptplain", ("up", "-p", "keptplain"))])
+def test_a_service_that_is_not_built_keeps_the_build_that_lands_meanwhile(bed, stack, command):
+    api = {"api": {"build": ".", "image": "localhost/api", **IDLE}}
+    bed.cli(*command, "--build", cwd=checkout(bed, stack, "1", api))
+    first = wanted(bed, f"{stack}-api")["image"]
+    earlier, later = checkout(bed, stack, "2", api), checkout(bed, stack, "3", api | {"web": {"build": ".", **IDLE}})
+    with contextlib.ExitStack() as later_build:
+        with slow_build(bed, earlier, 0, (*command, "--build")):
+            later_build.enter_context(slow_build(bed, later, 0, command))
+        second = wanted(bed, f"{stack}-api")["image"]
+    assert wanted(bed, f"{stack}-api")["image"] == second != first
+
+
+def test_a_service_that_is_not_pulled_keeps_the_pull_that_lands_meanwhile(bed):
+    with contextlib.closing(FakeRegistry()) as registry:
+        services = {"api": {"image": f"{registry.address}/app", **IDLE}, "web": {"build": ".", **IDLE}}
+        earlier, later = checkout(bed, "keptpull", "1", services), checkout(bed, "keptpull", "2", services)
+        registry.push("app", "1")
+        bed.cli(*UP, "api", cwd=earlier)
+        second = registry.push("app", "2")["digest"]
+        with contextlib.ExitStack() as later_build, slow_build(bed, earlier, 0, (*UP, "--pull", "always")):
+            later_build.enter_context(slow_build(bed, later, 0))
+        assert bed.json("ps", "keptpull-api")["services"][0]["digest"] == second
+
+
 def test_a_rejected_pull_does_not_move_the_tag(bed):
     with contextlib.closing(FakeRegistry()) as registry:
         web = {"image": f"{registry.address}/app", **IDLE}

@@ -179,6 +179,7 @@ static void success_share(struct image_choice *all, size_t count, const struct i
     for (struct image_choice *choice = all; choice < all + count; choice++) {
         if (!is_same_image(choice, pulled) || (!is_fresh && choice->pull != PULL_CACHED)) continue;
         choice->pull = PULL_DONE;
+        choice->is_refreshed |= is_fresh;
         choice->reference = NULL;
         choice->digest = digest;
         choice->is_present = true;

@@ -13,6 +13,7 @@ struct image_choice {
     const char *digest;    /* otherwise: of `name`, or NULL if it is unknown */
     uint64_t wall_ms;      /* of that build or pull; 0 if it is unknown */
     bool is_present;
+    bool is_refreshed;    /* this command has resolved the tag */
     bool is_deployed;     /* the service already has this digest of `name` */
     const char *obstacle; /* why the masters cannot pull or pin images, or NULL */
     enum { PULL_NONE, PULL_CACHED, PULL_WANTED, PULL_DONE, PULL_FAILED, PULL_SKIPPED } pull;

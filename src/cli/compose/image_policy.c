@@ -72,11 +72,34 @@ static void choice_apply(const struct image_builds *how, const struct image_choi
     if (!is_unresolved && !choice->obstacle) service->digest = choice->digest;
 }
 
+/* Whether the service takes the image that the cluster remembers, and none that this command has built or pulled. */
+static bool is_kept(const struct image_choice *choice) {
+    if (choice->image.build && choice->image.build->wanted) return false;
+    return choice->reference || choice->pull == PULL_NONE || (choice->pull == PULL_DONE && !choice->is_refreshed);
+}
+
+/* Another deployment may have replaced these images while this one was building or pulling. */
+static int kept_choices_renew(struct service_client *c, struct image_choice *all, size_t count) {
+    struct compose_service *services[COMPOSE_FILE_SERVICES] = {0};
+    struct image_choice *now = NULL;
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++)
+        if (is_kept(&all[i])) services[kept++] = all[i].image.service;
+    int rc = image_choices_find(c, services, kept, &now);
+    for (size_t i = 0; rc == 0 && i < count; i++) {
+        if (!is_kept(&all[i])) continue;
+        if (now->is_present) all[i] = *now;
+        now++;
+    }
+    return rc;
+}
+
 static int images_ensure(struct service_client *c, const struct image_builds *how,
                          struct compose_service *const *services, size_t count) {
     struct service_image *builds = arena_alloc(&c->arena, (count + 1) * sizeof *builds);
     struct image_choice *all = NULL;
     size_t build_count = 0;
+    bool has_pulled = false;
     CHECK(builds);
     int rc = image_choices_find(c, services, count, &all);
     for (size_t i = 0; rc == 0 && i < count; i++)
@@ -92,12 +115,18 @@ static int images_ensure(struct service_client *c, const struct image_builds *ho
             fprintf(stderr, "conclave: note: %s uses its build: %s\n", services[i]->name, all[i].failure);
         if (build) build->wanted = is_built;
         services[i]->pull = false;
-        if (is_built && !how->plan_only)
-            builds[build_count++] = all[i].image;
-        else
-            choice_apply(how, &all[i]);
+        has_pulled |= all[i].pull != PULL_NONE && !how->plan_only;
+        if (is_built && !how->plan_only) builds[build_count++] = all[i].image;
     }
-    return service_images_build(c, how, builds, build_count);
+    rc = service_images_build(c, how, builds, build_count);
+    if (rc == 0 && (build_count || has_pulled)) rc = kept_choices_renew(c, all, count);
+    for (size_t i = 0; rc == 0 && i < count; i++) {
+        const struct stack_build *build = all[i].image.build;
+        if (how->plan_only || !build || !build->wanted) choice_apply(how, &all[i]);
+        bool names_push = !build && image_is_pushed(all[i].name); /* The file has chosen that build. */
+        if (how->kept_from && is_kept(&all[i]) && !names_push) how->kept_from[i] = all[i].image.deployed;
+    }
+    return rc;
 }
 
 int compose_image_policy(struct compose *c, bool build, bool no_build, const char *pull, bool quiet,

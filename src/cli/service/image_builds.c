@@ -45,6 +45,7 @@ int service_image_find(struct service_client *c, struct service_image *b, bool n
     if (rc) return rc;
     const char *role = view ? view->services[0]->role : NULL, *image = view ? running_image(view, no_build) : NULL;
     b->deployed = view;
+    b->running = NULL;
     b->role = b->service->role ? b->service->role : role && service_role_meant(c, role) ? role : "*";
     if (b->build && image_is_pushed(image) && pushed_reference_read(image, &reference) &&
         !strcmp(reference.name, b->build->name))
@@ -145,8 +146,9 @@ int image_builds_run(struct service_client *c, const struct image_builds *how, s
                      size_t count) {
     if (how->policy) return how->policy(c, how, services, count);
     struct service_image *all = arena_alloc(&c->arena, (count + 1) * sizeof *all);
+    struct service_image *kept = arena_alloc(&c->arena, (count + 1) * sizeof *kept);
     size_t wanted = 0;
-    CHECK(all);
+    CHECK(all && kept);
     for (size_t i = 0; i < count; i++) {
         struct service_image b = {.service = services[i], .build = build_of(services[i])};
         if (b.build && b.build->wanted && !how->no_build && build_files_check(b.build, &c->err))
@@ -156,10 +158,16 @@ int image_builds_run(struct service_client *c, const struct image_builds *how, s
         if (b.build && b.build->wanted && how->no_build && !b.running)
             return err_set(&c->err, ERR_NOT_FOUND, "%s has no running build to keep; deploy it once without --no-build",
                            services[i]->name);
-        if (b.build && b.build->wanted && !how->plan_only && !how->no_build)
-            all[wanted++] = b;
-        else if (b.build)
-            unbuilt_keep(c, how, &b);
+        bool is_built = b.build && b.build->wanted && !how->plan_only && !how->no_build;
+        if (is_built) all[wanted++] = b;
+        kept[i] = is_built ? (struct service_image){0} : b;
     }
-    return service_images_build(c, how, all, wanted);
+    int rc = service_images_build(c, how, all, wanted);
+    for (size_t i = 0; rc == 0 && i < count; i++) {
+        if (!kept[i].build) continue;
+        if (wanted && service_image_find(c, &kept[i], how->no_build)) return c->err.code;
+        unbuilt_keep(c, how, &kept[i]);
+        if (how->kept_from) how->kept_from[i] = kept[i].deployed;
+    }
+    return rc;
 }

@@ -11,6 +11,9 @@ struct image_builds {
     bool plan_only;      /* nothing is built, and a service keeps the build that it has */
     bool pull;           /* a service with `image` goes back to that, even if it runs a build */
     bool no_build;       /* every service keeps the build that it has */
+    /* May be NULL. For each service that gets no new build or pull, this receives the view that the choice of its
+     * image was based on. That choice is made last, because another deployment may finish during a build or pull. */
+    const ServiceView **kept_from;
     /* The other members are for `conclave compose`, whose `policy` replaces the rules of `conclave up`. */
     int (*policy)(struct service_client *c, const struct image_builds *how, struct compose_service *const *services,
                   size_t count);

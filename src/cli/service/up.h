@@ -53,9 +53,10 @@ struct up {
     struct values_plan values;
     struct protection_plan protection;
     struct note_filter notes;
-    bool differs, starts;                  /* some service does */
-    bool together;                         /* the masters take all puts in one request */
-    bool runs_once[COMPOSE_FILE_SERVICES]; /* its put is not sent: run_once.h */
+    bool differs, starts;                                /* some service does */
+    bool together;                                       /* the masters take all puts in one request */
+    bool runs_once[COMPOSE_FILE_SERVICES];               /* its put is not sent: run_once.h */
+    const ServiceView *kept_from[COMPOSE_FILE_SERVICES]; /* see struct image_builds */
     uint64_t versions[COMPOSE_FILE_SERVICES];
 };
 

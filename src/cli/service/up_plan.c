@@ -109,14 +109,20 @@ static void stored_spec_keep(struct compose_service *service, const ServiceView 
     service->digest = NULL;
 }
 
-/* When `up` plans again, a service whose build it only meant to keep must not lose the one that was just deployed. */
-static void kept_build_follow(const struct up *u, size_t i, const ServiceView *now) {
+/* A service whose image `up` only meant to keep must not lose the one that was deployed since that choice. */
+static void kept_image_follow(struct up *u, size_t i, const ServiceView *now) {
     struct compose_service *service = u->services[i];
-    const ServiceView *planned = u->changes[i].before;
-    if (!planned || !now || !service->build || (image_is_built(service) && !u->images.no_build)) return;
+    const ServiceView *planned = u->kept_from[i];
+    if (!planned || !now) return;
+    u->kept_from[i] = now;
     char *kept = service_wanted(planned).spec->image, *deployed = service_wanted(now).spec->image;
-    if (image_is_pushed(kept) && image_is_pushed(deployed) && !strcmp(service->spec->image, kept))
+    const char *kept_digest = planned->services[0]->digest, *digest = now->services[0]->digest;
+    if (!kept || !deployed || !service->spec->image || strcmp(service->spec->image, kept) != 0) return;
+    if (!strcmp(kept, deployed)) {
+        if (service->digest && kept_digest && digest && !strcmp(service->digest, kept_digest)) service->digest = digest;
+    } else if (image_is_pushed(kept) && image_is_pushed(deployed)) {
         service->spec->image = deployed;
+    }
 }
 
 /* Decides what happens to one service, and appends the differences to `changes`. */
@@ -135,7 +141,7 @@ static int service_decide(struct up *u, size_t i, struct buf *changes) {
                                       ? "service names are cluster-wide, so rename your service or pass --take-over"
                                       : "service names outside stacks are global, so rename the service, deploy a "
                                         "stack with -p NAME, or pass --take-over");
-    if (rc == 0) kept_build_follow(u, i, before);
+    if (rc == 0) kept_image_follow(u, i, before);
     if (rc == 0 && before && u->no_recreate)
         stored_spec_keep(service, before);
     else if (rc == 0 && p->is_stack && values_plan(c, &u->values, &p->stack, service, before))
@@ -357,6 +363,7 @@ int up_plan(struct up *u) {
     struct service_client *c = u->client;
     struct project *p = u->project;
     u->images.plan_only = u->plan_only;
+    u->images.kept_from = u->kept_from;
     u->notes = (struct note_filter){.shows_all = u->plan_only, .is_partial = u->names.count > 0};
     int rc = services_choose(u, u->names);
     if (rc == 0) rc = note_filter_begin(c, &u->notes, p->source);
