@@ -245,6 +245,44 @@ static void a_service_with_more_copies_than_machines_becomes_global(void **unuse
     }
 }
 
+static void a_failed_change_to_global_restores_the_count(void **unused) {
+    (void)unused;
+    put("g", 1, SPEC("'command':'v1'"), 500);
+    put("g", 1, GLOBAL("'command':'exit'"), 5000);
+    assert_int_equal(service("g")->phase, SERVICE_STEADY);
+    assert_int_equal(service("g")->count, 1);
+    assert_int_equal(service("g")->counts.serving, 1);
+    assert_int_equal(service("g")->slot_count, 1);
+}
+
+static void an_abandoned_change_to_global_restores_the_count_unless_one_is_given(void **unused) {
+    for (int way = 0; way < 4; way++) {
+        tear_down(unused);
+        set_up(unused);
+        put("g", 2, SPEC("'command':'v1'"), 500);
+        Conclave__Services__Spec *old = state_version(rig.w.state, service("g")->version)->parsed;
+        put("g", 2,
+            "{'stack':'s','stack_service':'k','global':true,'command':'exit','update':{'failure_action':'pause'}}",
+            5000);
+        assert_int_equal(service("g")->phase, SERVICE_PAUSED);
+        assert_int_equal(service("g")->count, 3);
+        if (way == 0) assert_int_equal(RIG_DO(&rig, service_rollback, .name = (char *)"g"), OUTCOME_OK);
+        if (way == 1) assert_int_equal(RIG_DO(&rig, service_stop, .name = (char *)"g"), OUTCOME_OK);
+        if (way == 2) assert_int_equal(RIG_DO(&rig, service_put, .name = (char *)"g", .spec = old), OUTCOME_OK);
+        if (way == 3) put("g", 3, SPEC("'command':'v1'"), 0);
+        rig_run(&rig, 5000);
+        assert_int_equal(service("g")->count, way == 3 ? 3 : 2);
+    }
+}
+
+static void a_completed_change_to_global_forgets_the_count(void **unused) {
+    (void)unused;
+    put("g", 1, SPEC("'command':'v1'"), 500);
+    put("g", 1, GLOBAL("'command':'v2'"), 5000);
+    assert_int_equal(RIG_DO(&rig, service_rollback, .name = (char *)"g"), OUTCOME_OK);
+    assert_int_equal(service("g")->count, 3);
+}
+
 /* ---- the pace of an update ---- */
 
 #define COPIES             6
@@ -475,6 +513,9 @@ int main(void) {
         TEST(one_copy_becomes_global_whenever_its_old_copy_ends),
         TEST(a_service_that_becomes_global_starts_no_second_copy_on_a_machine),
         TEST(a_service_with_more_copies_than_machines_becomes_global),
+        TEST(a_failed_change_to_global_restores_the_count),
+        TEST(an_abandoned_change_to_global_restores_the_count_unless_one_is_given),
+        TEST(a_completed_change_to_global_forgets_the_count),
         TEST(later_copies_take_over_once_they_are_known_to_serve),
         TEST(a_copy_that_may_still_be_starting_gets_its_whole_monitor_time),
         TEST(a_worker_is_drained_only_if_its_file_asks_for_that),

@@ -282,7 +282,7 @@ static void every_field_of_every_record_is_written_sometime(void **unused) {
     slot->spent_ms = slot->move_for = slot->room_for = service->turn = service->calm_ms = 1;
     slot->unhealthy = slot->recovering = slot->rested = service->cycles = service->restricts_sockets = true;
     slot->checked = slot->old_checked = slot->switched = true;
-    slot->lost_task = slot->lost_version = slot->position = 1;
+    slot->lost_task = slot->lost_version = slot->position = service->former_count = 1;
     agent->silent = w.state->config.agent_timeout_chosen = true;
     volume_fields_set((struct volume *)(uintptr_t)state_volume_next(w.state, 0));
     struct role *role = role_get(w.state, state_role_next(w.state, 0)->number);

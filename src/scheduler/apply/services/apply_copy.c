@@ -30,8 +30,22 @@ void service_phase_set(struct apply *a, struct service *service, enum service_ph
     service->phase = phase;
     service->proven = phase == SERVICE_STEADY || phase == SERVICE_ROLLING_BACK;
     if (service->proven) service->previous = 0;
+    if (phase == SERVICE_STEADY) service->former_count = 0;
     if (!service->job) service->progress_ms = 0;
     service->changed_wall_ms = a->wall_ms;
+}
+
+/* The planner scales a global service to its machines. The count never grows here, because no quota is checked. */
+void service_version_set(const struct state *state, struct service *service, uint64_t number) {
+    const struct version *from = state_version(state, service->version);
+    service->version = number;
+    if (!from || state_config(state)->level < FORMER_COUNT_LEVEL) return;
+    if (state_version(state, number)->parsed->global) {
+        if (!from->parsed->global) service->former_count = 1 + service->before.count;
+    } else if (service->former_count) {
+        if (service->count >= service->former_count) service->count = service->former_count - 1;
+        service->former_count = 0;
+    }
 }
 
 void update_fail(struct apply *a, const struct service *service, uint64_t task, const char *why) {
@@ -40,13 +54,13 @@ void update_fail(struct apply *a, const struct service *service, uint64_t task, 
     text_set(&version->failure, why);
     version->failed_task = task;
     version->failed_revision = changed->revision;
-    if (!version->policy.update.pauses) changed->version = changed->previous;
+    if (!version->policy.update.pauses) service_version_set(a->state, changed, changed->previous);
     service_phase_set(a, changed, version->policy.update.pauses ? SERVICE_PAUSED : SERVICE_ROLLING_BACK);
 }
 
 void update_cancel(struct apply *a, uint64_t number) {
     struct service *service = service_revise(a, number);
-    service->version = service->previous;
+    service_version_set(a->state, service, service->previous);
     service_phase_set(a, service, SERVICE_ROLLING_BACK);
 }
 

@@ -78,7 +78,7 @@ static void version_want(struct apply *a, struct service *service, const struct 
         if (!text_equal(from->cron, to->cron) || !text_equal(from->zone, to->zone)) service->next_due = 0;
     }
     if (!service->previous) service->previous = service->version; /* an unfinished update keeps its fallback */
-    service->version = version->number;
+    service_version_set(a->state, service, version->number);
     service_phase_set(a, service,
                       service->job || service->stopped || service->slot_count == 0 ? SERVICE_STEADY : phase);
 }
@@ -299,6 +299,12 @@ static bool annotations_set(struct state *state, const struct service *known, co
     return notes || takes;
 }
 
+/* An explicit count overrides the one from before a change to a global version. */
+static void count_put(struct service *service, const Conclave__Log__ServicePut *c) {
+    service->count = c->count;
+    if (!c->spec->global) service->former_count = 0;
+}
+
 enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c, struct prepared_put *prepared) {
     const struct service *known = state_service_by_name(a->state, c->name);
     enum outcome_code code = put_check(a, c, prepared, known);
@@ -324,7 +330,7 @@ enum outcome_code put_apply(struct apply *a, const Conclave__Log__ServicePut *c,
     if (!known) known = service_make(a, c);
     if (!known) return OUTCOME_REFUSED;
     struct service *service = service_revise(a, known->number);
-    if (counts) service->count = c->count;
+    if (counts) count_put(service, c);
     if (differs) {
         struct version *version = version_of_put(a, prepared);
         version_add(a, service, version, c->pull || revived);
@@ -543,7 +549,7 @@ void service_restore(struct apply *a, const struct restore_item *item) {
     const struct service *known = item->service ? item->service : service_make(a, c);
     CHECK(known);
     struct service *service = service_revise(a, known->number);
-    if (c->has_count) service->count = c->count;
+    if (c->has_count) count_put(service, c);
     if (service->version != item->target->number) {
         update_abandon(a, service, "the stack was rolled back");
         if (item->recreates)
@@ -566,8 +572,8 @@ static enum outcome_code service_end(struct apply *a, const char *name, const ui
         return OUTCOME_NO_CHANGE;
     struct service *service = service_revise(a, known->number);
     update_abandon(a, service, "the service was stopped during the update");
-    if (service->previous)
-        service->version = service->previous; /* or a restart would run an untried version on all copies */
+    if (service->previous) /* Otherwise a restart would run an untried version on all copies. */
+        service_version_set(a->state, service, service->previous);
     service->stopped = true;
     service->removed = remove;
     service->next_due = 0; /* what is due while a job is stopped is not made up */

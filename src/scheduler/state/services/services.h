@@ -52,7 +52,8 @@ struct service_before { /* a service as the last command that changed it found i
     uint64_t wish;
 };
 
-#define JOB_REWIND_LEVEL 5
+#define JOB_REWIND_LEVEL   5
+#define FORMER_COUNT_LEVEL 6
 
 /* The times in these three records are cluster time unless they say otherwise. */
 #define SERVICE_RECORD(X)                                                                                              \
@@ -98,7 +99,8 @@ struct service_before { /* a service as the last command that changed it found i
     X(940, held_by, U64) /* number of the volume job that keeps its copies stopped (points/volume_jobs.h), or 0 */     \
     X(941, released_index, U64) /* of the entry that ended the last such hold */                                       \
     X(1300, commit, TEXT)       /* the last new git commit that was deployed without changing it */                    \
-    X(1301, commit_ticket, U64) /* of that deployment */
+    X(1301, commit_ticket, U64) /* of that deployment */                                                               \
+    X(1320, former_count, U32)  /* 1 + the count before an unfinished change to global; 0: none */
 
 struct service {
     SERVICE_RECORD(RECORD_FIELD_MEMBER)
