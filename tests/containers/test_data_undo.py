@@ -277,6 +277,33 @@ def test_a_value_that_a_release_ignored_does_not_fail_a_deployment(bed):
     assert "the snapshot has failed" in bed.up("news", application(1, backup="daily"), *role).stderr
 
 
+def test_a_one_off_command_that_may_change_data_gets_a_snapshot_first(bed):
+    file = application(1)
+    file["services"]["tool"] = QUICK | {"profiles": ["tools"], "x-run-write": True, "x-role": "diarists"}
+    bed.up("diary", file, "--role", "diarists")
+    write(bed, "diary", "before")
+    compose = ("compose", "-p", "diary", "-f", bed.stack_file("diary"), "run", "--no-deps")
+
+    def snapshots(*words: object) -> int:
+        before = {point["id"] for point in points(bed, "diary_rows")}
+        assert bed.cli(*words, "echo", "output").stdout == "output\n"
+        return sum(point["id"] not in before and point["cause"] == "deployment" for point in points(bed, "diary_rows"))
+
+    bed.cli(*compose, "--write", "db", "sh", "-c", "echo after >/data/rows")
+    assert rows(bed, "diary") == "after"
+    bed.cli("volume", "restore", "diary_rows", "--from", points(bed, "diary_rows")[0]["id"])
+    assert rows(bed, "diary") == "before"
+    assert snapshots("stack", "run", "-p", "diary", "--write", "web") == 1  # It may write through the database.
+    assert snapshots(*compose, "migrate") == 1
+    assert snapshots(*compose, "--write", "--no-snapshot", "db") == 0
+    assert snapshots(*compose, "db") == 0
+    assert snapshots(*compose, "tool") == 0
+
+    bed.cli("role", "set", "diarists", "--limit", "disk:0")
+    done = bed.cli(*compose, "--write", "db", "echo", "output")
+    assert done.stdout == "output\n" and "no snapshot was taken" in done.stderr
+
+
 def test_a_volume_overrides_and_inherits_the_top_level(bed):
     file = database(**{"x-backup": {"keep": "${KEEP:-3}", "schedule": "weekly"}})
     file["volumes"] = {"rows": {"x-backup": {"max-pause": "1m"}}, "tmp": {"x-backup": False}}

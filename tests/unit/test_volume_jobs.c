@@ -625,6 +625,11 @@ static void a_snapshot_from_after_a_migration_is_not_used_to_undo_it(void **unus
     deploy(LOCAL, "2");
     skips_snapshot = false;
     deploy(LOCAL, "3");
+    for (int i = 0; i < STACK_REVISIONS; i++) { /* The snapshots of one-off commands do not push out that of 3. */
+        APPLY(deployment_begin, );
+        (void)snapshot(POINT_CAUSE(DEPLOYMENT));
+    }
+    policy_run(0);
     assert_int_equal(rollback_request(1, true), OUTCOME_REFUSED);
     assert_int_equal(rollback_request(2, true), OUTCOME_OK);
 }

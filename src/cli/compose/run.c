@@ -200,7 +200,8 @@ static int service_prepare(struct compose_run *r, struct compose_service *servic
     ServiceView *deployed = NULL;
     struct buf changes;
     service->has_count = false;
-    if (!r->write_stated) r->job.write |= service->run_write;
+    r->job.writes_by_default = !r->write_stated && !r->job.write && service->run_write;
+    r->job.write |= r->job.writes_by_default;
     int rc = service_look(client, service->name, &client->arena, &deployed);
     if (rc == 0) rc = service_source_check(client, deployed, project->source, "use another project name with -p");
     if (rc == 0 && !r->c.dry_run) rc = order_begin(client);
@@ -222,6 +223,7 @@ static int service_prepare(struct compose_run *r, struct compose_service *servic
     a->has_pull = a->pull = service->pull != 0;
     a->has_ticket = client->ticket != 0;
     a->ticket = client->ticket;
+    if (!service->role) service->role = deployed ? deployed->services[0]->role : "*";
     return values_apply(client, values);
 }
 
@@ -247,7 +249,7 @@ static int service_run(struct compose_run *r, const char *key) {
     rc = service_prepare(r, service, &values);
     if (rc) values_withdraw(&c->client, &values);
     if (rc || c->dry_run) return rc;
-    rc = stack_run(&r->job, service->name);
+    rc = stack_run(&r->job, &c->project, service);
     if (rc) values_withdraw(&c->client, &values);
     if (rc == 0 && r->session.detach) puts(r->job.job);
     if (rc == 0) written_paths_report(r, service->spec);

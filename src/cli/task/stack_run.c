@@ -16,12 +16,16 @@
 #include "base/rng.h"
 #include "cli/service/client.h"
 #include "cli/service/git_origin.h"
+#include "cli/service/notes/note_filter.h"
+#include "cli/service/points/protection.h"
 #include "cli/task/console.h"
 #include "cli/task/exec.h"
+#include "cli/term/confirm.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/plain.h"
 #include "cli/term/shell_word.h"
 #include "services/spec/spec_one_off.h"
+#include "services/spec/spec_order.h"
 
 #define POLL_MS         100
 #define EXPLAIN_MS      2000 /* without a start, until it says why */
@@ -158,11 +162,27 @@ static void write_hint_print(const struct stack_run *r) {
     (void)fclose(file);
 }
 
-int stack_run(struct stack_run *r, const char *service) {
+/* The command may be the one that frees the disk or repairs the volume, so a script continues without a snapshot. */
+static int snapshot_ensure(struct stack_run *r, struct project *project, const struct compose_service *service) {
+    const bool migrates = (r->write && !r->writes_by_default) || spec_is_awaited(service->spec);
+    if (r->no_snapshot || !(migrates || r->write)) return 0;
+    int rc = protection_command_snapshot_take(project, service, migrates);
+    if (rc >= 0 || rc == ERR_NO_QUORUM) return rc;
+    service_warn("no snapshot was taken, so the command's changes cannot be undone: %s", r->client->err.text);
+    r->client->err = (struct err){0};
+    const bool asks = r->wish.terminal && !r->asked.detached && isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+    if (!asks || confirm("Run the command anyway?")) return 0;
+    return err_set(&r->client->err, ERR_IO,
+                   "the command was not run; to run it without a snapshot, pass --no-snapshot");
+}
+
+int stack_run(struct stack_run *r, struct project *project, const struct compose_service *service) {
     r->wish.owns_task = true;
     request_complete(r);
+    int rc = snapshot_ensure(r, project, service);
     interrupt_catch();
-    int rc = job_make(r, service);
+    if (rc == 0 && interrupted()) rc = EXIT_INTERRUPTED;
+    if (rc == 0) rc = job_make(r, service->name);
     bool made = rc == 0;
     if (made) rc = job_follow(r);
     if (rc < 0) (void)fail(&r->client->err);
@@ -175,8 +195,12 @@ int stack_run(struct stack_run *r, const char *service) {
 static int deployed_run(struct stack_run *r, const char *service) {
     ServiceView *view = NULL;
     if (service_need(r->client, service, &view) == 0 && repository_check_service(r->client, view) == 0) {
-        r->writable_mounts = stack_run_writable_mounts(service_wanted(view).spec);
-        return abs(stack_run(r, view->services[0]->name));
+        const ServiceRow *row = view->services[0];
+        const struct compose_service deployed = {
+            .name = row->name, .role = row->role, .spec = (Conclave__Services__Spec *)service_wanted(view).spec};
+        struct project project = {.client = r->client, .source = row->source};
+        r->writable_mounts = stack_run_writable_mounts(deployed.spec);
+        return abs(stack_run(r, &project, &deployed));
     }
     (void)fail(&r->client->err);
     return EXIT_NO_STATUS;
@@ -188,7 +212,7 @@ CLI_COMMAND("stack", "run", stack_run_main, "SERVICE [COMMAND...]",
                      "and stops\nwhen conclave exits. conclave exits with the command's status.\nVolumes that a "
                      "running copy writes to are mounted read-only.");
 int stack_run_main(int argc, char **argv) {
-    struct service_client c = {0};
+    struct service_client c = {.says_on_stderr = true};
     struct stack_run r = {.client = &c, .asked = CONCLAVE__CATALOG__ONE_OFF__INIT, .argc = argc};
     Conclave__Catalog__OneOff *a = &r.asked;
     const char *entrypoint = NULL, *user = NULL, *directory = NULL;

@@ -26,19 +26,30 @@ static bool are_of_one_volume(const struct point *a, const struct point *b) {
     return uuid_same(a->mark, b->mark) || (*a->writers && !strcmp(a->writers, b->writers));
 }
 
+/* Whether `stack rollback --with-data` would use the point to undo a revision that is still in the history. */
+static bool precedes_revision(const struct state *state, const struct point *point) {
+    const struct stack_record *stack = point->ticket ? state_stack(state, point->role, point->stack) : NULL;
+    for (const struct revision *r = stack ? stack_latest(stack) : NULL; r; r = stack_revision(stack, r->ordinal - 1))
+        if (r->ticket == point->ticket || r->data_ticket == point->ticket) return true;
+    return false;
+}
+
 /* Only snapshots that could be restored now count, so failures never push out the last good one. A successor must be
- * later both in the log and by its clock, because either order alone can be wrong. */
+ * later both in the log and by its clock, because either order alone can be wrong. The snapshots of one-off commands
+ * have no revision, and do not push out those that have one. */
 static bool is_superseded(const struct state *state, const struct point *point, uint64_t cluster_ms, int *work) {
     if (!point->keep) return false;
     uint32_t keep = snapshot_keep(state, point), successors = 0;
     if (point->keep > keep) keep = point->keep;
     bool is_recent = cluster_ms < time_add(point->since_ms, DEPLOYMENT_SNAPSHOT_KEEP_MS);
     if (point->cause == POINT_CAUSE(DEPLOYMENT) && is_recent && keep < STACK_REVISIONS) keep = STACK_REVISIONS;
+    const bool has_revision = precedes_revision(state, point);
     for (const struct point *p = point; successors < keep && (p = point_of_name_after(state, p->role, p->name, p));
          (*work)--) {
         if (p->cause != point->cause || !point_is_usable(p) || !point_is_newer(p, point) ||
             !are_of_one_volume(p, point))
             continue;
+        if (has_revision && !precedes_revision(state, p)) continue;
         const struct agent *agent = point_agent(state, p);
         successors += agent && agent->status == AGENT_ACTIVE;
     }

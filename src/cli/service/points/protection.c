@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/check.h"
+#include "cli/service/deployment.h"
 #include "cli/service/notes/note_filter.h"
 #include "cli/service/points/client.h"
 #include "cli/service/points/trash_notes.h"
@@ -105,13 +106,17 @@ static void setting_compare(struct project *p, struct role_plan *plan, const cha
     if (backup->enabled) schedule_print(p->client, *volume ? volume : "x-backup", backup);
 }
 
-static void settings_plan(struct project *p, struct role_plan *plan) {
-    const struct stack *file = file_of(p);
+static void plan_reserve(struct project *p, struct role_plan *plan) {
     size_t count = 1;
-    for (const struct stack_volume *v = file->volumes; v; v = v->next)
+    for (const struct stack_volume *v = file_of(p)->volumes; v; v = v->next)
         count++;
     settings_reserve(&p->client->arena, &plan->wanted, count);
     settings_reserve(&p->client->arena, &plan->changes, count);
+}
+
+static void settings_plan(struct project *p, struct role_plan *plan) {
+    const struct stack *file = file_of(p);
+    plan_reserve(p, plan);
     setting_compare(p, plan, "", &file->backup);
     for (const struct stack_volume *v = file->volumes; v; v = v->next)
         setting_compare(p, plan, v->name, &v->backup);
@@ -240,6 +245,13 @@ int protection_size_notes_print(struct service_client *c) {
     return 0;
 }
 
+static void volume_include(struct snapshot_request *request, VolumeList *list, VolumeRow *volume,
+                           const Protection *setting) {
+    list->volumes[request->count++] = volume;
+    if (setting->max_pause_ms && (!request->max_pause_ms || setting->max_pause_ms < request->max_pause_ms))
+        request->max_pause_ms = setting->max_pause_ms;
+}
+
 static int snapshot_plan(struct project *p, struct planned_services services, bool no_snapshot,
                          struct role_plan *plan) {
     struct service_client *c = p->client;
@@ -261,10 +273,8 @@ static int snapshot_plan(struct project *p, struct planned_services services, bo
             at_risk = changes_image(&services.changes[k]) && writes_volume(services.changes[k].put, volume);
         if (!at_risk || no_snapshot) continue;
         service_say(c, "%s on %s: take a snapshot first", volume->name, volume->machine);
-        list->volumes[request->count++] = volume;
+        volume_include(request, list, volume, setting);
         plan->snapshot_required |= of_file && !setting_is_lenient(p, volume->name);
-        if (setting->max_pause_ms && (!request->max_pause_ms || setting->max_pause_ms < request->max_pause_ms))
-            request->max_pause_ms = setting->max_pause_ms;
     }
     /* Otherwise the masters would apply the limit that this deployment removes. */
     if (!request->max_pause_ms) request->max_pause_ms = SNAPSHOT_PAUSE_DEFAULT_MS;
@@ -286,6 +296,54 @@ int protection_snapshots_take(struct project *p, const struct protection_plan *p
         service_warn("the snapshot has failed, so a rollback of this deployment cannot restore the data");
     }
     return 0;
+}
+
+/* ---- one-off commands ---- */
+
+/* The command stores no settings, but those of the file apply to it as they would to a deployment. */
+static void settings_assume(struct project *p, struct role_plan *plan) {
+    const struct stack *file = file_of(p);
+    plan_reserve(p, plan);
+    if (file->backup.is_set) setting_add(p, &plan->wanted, "", &file->backup);
+    for (const struct stack_volume *v = file->volumes; v; v = v->next)
+        if (v->backup.is_set) setting_add(p, &plan->wanted, v->name, &v->backup);
+}
+
+static int command_snapshot_plan(struct project *p, const struct compose_service *service, bool migrates,
+                                 struct role_plan *plan) {
+    struct service_client *c = p->client;
+    VolumeList *list = NULL;
+    int rc = service_get(c, API(list_volume_protections, &plan->stored, .role = plan->role));
+    if (rc == ERR_NOT_FOUND || (rc && revisions_unsupported(c))) return 0;
+    if (rc) return rc;
+    settings_assume(p, plan);
+    if (!plan->wanted.n_protections && !plan->stored->n_protections && !plan->stored->by_default) return 0;
+    rc = volumes_get(c, &(struct volume_query){.role = plan->role}, &c->arena, &list);
+    if (rc) return rc;
+    plan->snapshot = (struct snapshot_request){list->volumes, .stack = service->spec->stack};
+    for (size_t i = 0; i < list->n_volumes; i++) {
+        VolumeRow *volume = list->volumes[i];
+        bool of_file, at_risk = writes_volume(service, volume);
+        if (migrates && p->source) at_risk |= is_written_by_file(p, volume);
+        if (!at_risk || !volume_row_has_data(volume)) continue;
+        const Protection *setting = setting_in_effect(p, plan, volume->name, &of_file);
+        if (setting && setting->enabled) volume_include(&plan->snapshot, list, volume, setting);
+    }
+    return 0;
+}
+
+int protection_command_snapshot_take(struct project *p, const struct compose_service *service, bool migrates) {
+    struct service_client *c = p->client;
+    struct role_plan plan = {.role = service->role};
+    VolumeJob *job = NULL;
+    int rc = command_snapshot_plan(p, service, migrates, &plan);
+    if (rc || !plan.snapshot.count) return rc;
+    rc = order_begin(c);
+    if (rc) return rc;
+    /* Without a ticket, the snapshot would be a manual one, which never expires. */
+    if (!c->ticket) return err_set(&c->err, ERR_IO, "the masters did not issue a deployment ticket");
+    plan.snapshot.ticket = c->ticket;
+    return snapshot_take(c, &plan.snapshot, &job);
 }
 
 /* ---- the intent ---- */
