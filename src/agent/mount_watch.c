@@ -16,37 +16,52 @@
 #include "wire/container_request.h"
 #include "wire/system_paths.h"
 
-#define LOCAL_TYPES "ext2:ext3:ext4:xfs:btrfs:zfs:f2fs:bcachefs:tmpfs"
 #define SHOWN_BYTES 200
 #define SHELL_SAFE  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
 
 /* ---- tasks of an earlier release ---- */
 
-static void path_adopt(int work_fd, const char *path) {
+static void point_adopt(int work_fd, const char *point) {
     char record[MOUNT_RECORD_BYTES];
-    struct mount_entry m;
-    mount_table_find(path, &m);
-    if (!host_paths_have(LOCAL_TYPES, m.type) || !mount_point_holds_data(m.point, !strcmp(m.type, "tmpfs"))) return;
-    if (!mount_record_load(work_fd, m.point, record))
-        (void)mount_record_save(work_fd, m.point, MOUNT_UNIDENTIFIED, NULL);
+    if (!mount_record_load(work_fd, point, record)) (void)mount_record_save(work_fd, point, MOUNT_UNIDENTIFIED, NULL);
 }
 
-static void task_adopt(int work_fd, const struct instance *task) {
+static void nested_adopt(void *ctx, const char *point) {
+    const int *work_fd = ctx;
+    if (host_path_is_system(point) || !mount_point_holds_data(point, false)) return;
+    mount_nested_add(*work_fd, point);
+    point_adopt(*work_fd, point);
+}
+
+static void path_adopt(const struct store *store, const char *path) {
+    int work_fd = store->work_fd;
+    struct mount_entry m;
+    mount_table_visit_below(path, store->work, nested_adopt, &work_fd);
+    mount_table_find(path, &m);
+    const bool in_memory = !strcmp(m.type, "tmpfs");
+    if (!(in_memory || mount_type_is_disk(m.type)) || !mount_point_holds_data(m.point, in_memory)) return;
+    point_adopt(work_fd, m.point);
+    if (access(path, F_OK) == 0) mount_path_remember(work_fd, m.point, path);
+}
+
+static void task_adopt(const struct store *store, const struct instance *task) {
     struct container_request request;
     struct launch *launch;
     struct err err;
-    if (!task->prepared || !task->path || container_launch_load(work_fd, task->path, &launch, &err) != 0) return;
+    if (!task->prepared || !task->path || container_launch_load(store->work_fd, task->path, &launch, &err) != 0) return;
     const Mesos__V1__TaskInfo *info = launch->tasks[0].info;
     size_t count = info && container_request_read(info->container, &request, &err) == 0 ? request.volume_n : 0;
     for (const struct container_volume *v = request.volumes; v < request.volumes + count; v++)
-        if (v->kind == VOLUME_HOST && !host_path_is_system(v->source)) path_adopt(work_fd, v->source);
+        if (v->kind == VOLUME_HOST && !host_path_is_system(v->source)) path_adopt(store, v->source);
     launch_free(launch);
 }
 
+/* No release before 0.6.0 has created MOUNT_NESTED, so its absence shows that the tasks may be from such a release. */
 void mount_watch_adopt(const struct store *store, const struct engine *engine) {
-    if (faccessat(store->work_fd, MOUNT_RECORDS, F_OK, 0) == 0) return;
+    if (faccessat(store->work_fd, MOUNT_NESTED, F_OK, 0) == 0) return;
     for (const struct instance *task = NULL; (task = task_table_next(engine_tasks(engine), task));)
-        if (task->has_volumes) task_adopt(store->work_fd, task);
+        if (task->has_volumes) task_adopt(store, task);
+    (void)mkdirat(store->work_fd, MOUNT_NESTED, 0700);
 }
 
 /* ---- alarms ---- */

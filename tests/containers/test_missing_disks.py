@@ -148,6 +148,44 @@ def test_the_same_command_releases_a_replacement_while_its_old_copy_runs(site, c
     assert "is missing on this agent" in site.text("up", "-p", site.name, status=1)
 
 
+def test_the_command_also_covers_a_service_that_has_not_tried_to_start(site):
+    disk = Disk(site.home / "mnt")
+    site.deploy(f"{disk.point}/db:/data")
+    disk.unmount()
+    site.text("agent", "accept-mount", "a1", disk.point)
+    site.up("-p", site.name)
+    site.rows_await(disk.point / "db", 1)
+
+
+@pytest.mark.parametrize("end", ["mount", "accept"])
+def test_a_service_waits_for_a_disk_below_its_host_path(site, end):
+    (top := site.home / "top").mkdir()
+    disk = Disk(top / "db")
+    site.deploy(f"{top}:/top", sh="echo row >>/top/db/rows")
+    site.agent_restart(disk.unmount)
+    site.resume()
+    assert str(disk.point) in site.alarm(MISSING)["text"] and not os.listdir(disk.point)
+    if end == "mount":
+        disk.mount()
+    else:
+        site.text("agent", "accept-mount", "a1", disk.point)
+    site.rows_await(disk.point, 2 if end == "mount" else 1)
+    site.resolved(MISSING)
+
+
+def test_disks_below_a_host_path_that_may_come_and_go_delay_nothing(site):
+    (top := site.home / "top").mkdir()
+    ejected, shared, image = (Disk(top / name) for name in ("ejected", "shared", "image"))
+    tool("mount", "-o", "remount,bind,ro", image.point)
+    site.deploy(f"{top}:/data", **{"x-shared-paths": [str(shared.point)]})
+    for disk in ejected, shared, image:
+        disk.unmount()
+    ejected.point.rmdir()
+    site.up("-p", site.name)
+    site.rows_await(top, 2)
+    assert CHANGED not in site.alarms()
+
+
 def test_every_kind_of_task_waits(site):
     disk = Disk(site.home / "mnt")
     site.deploy(f"{disk.point}:/data")
@@ -266,6 +304,20 @@ def test_a_directory_of_a_network_file_system_is_not_created_while_that_is_unmou
     site.resume()
     site.explains(site.db, "is missing on this agent")
     assert not share.exists()
+
+
+def test_a_disk_below_the_host_path_of_a_task_from_before_an_upgrade_is_guarded(site):
+    (top := site.home / "top").mkdir()
+    disk = Disk(top / "db")
+    site.deploy(f"{top}:/data")
+    site.up("-p", site.name)
+    site.agent_restart(lambda: shutil.rmtree(site.agents[0].dir / "meta/mounts/nested"))
+    site.text("stop", site.db)
+    disk.unmount()
+    site.resume()
+    assert str(disk.point) in site.alarm(MISSING)["text"]
+    site.text("stop", site.db)
+    site.resolved(MISSING)
 
 
 def test_the_disk_of_a_task_from_before_an_upgrade_is_guarded(site, tmp_path):

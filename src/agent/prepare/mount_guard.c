@@ -118,21 +118,49 @@ static bool unmounted_find(int work_fd, const char *real, char ret_point[PATH_MA
     return false;
 }
 
+struct nested_search {
+    const struct job *job;
+    int work_fd;
+    const char *path, *real; /* the host path as it is given, and resolved */
+    const char *missing;
+};
+
+/* x-shared-paths names a disk by the path that the task uses, which may contain links. */
+static bool nested_is_guarded(const struct nested_search *s, const char *point) {
+    return guarded_path(s->job, text_of("%s%s", s->path, point + strlen(s->real))) != NULL;
+}
+
+/* A mount point that is gone was removed on purpose, as after ejecting a removable disk or destroying a dataset. */
+static bool nested_is_bare(const struct nested_search *s, const char *point) {
+    struct stat st;
+    if (!is_expected(s->work_fd, point) || is_mounted(s->work_fd, point)) return false;
+    return lstat(point, &st) == 0 && S_ISDIR(st.st_mode) && nested_is_guarded(s, point);
+}
+
+static void nested_missing_find(void *ctx, const char *point) {
+    struct nested_search *s = ctx;
+    if (s->missing && strcmp(s->missing, point) < 0) return; /* An outer disk must be mounted first. */
+    if (nested_is_bare(s, point) && !has_files(point)) s->missing = text_of("%s", point);
+}
+
 const char *mount_guard_missing(const struct job *job, const char *path) {
     char point[PATH_MAX];
     const char *real = job->order->guards_mounts ? guarded_path(job, path) : NULL;
     if (!real || !host_path_permitted(job, real)) return NULL;
-    int work_fd = work_open(job);
-    bool missing = unmounted_find(work_fd, real, point) && !has_files(real);
-    (void)close(work_fd);
-    return missing ? text_of("%s", point) : NULL;
+    struct nested_search search = {job, work_open(job), path, real, NULL};
+    if (unmounted_find(search.work_fd, real, point) && !has_files(real))
+        search.missing = text_of("%s", point);
+    else
+        mount_nested_visit(search.work_fd, real, nested_missing_find, &search);
+    (void)close(search.work_fd);
+    return search.missing;
 }
 
 int mount_guard_check(const struct job *job, const char *path, struct err *err) {
     const char *point = mount_guard_missing(job, path);
     if (!point) return 0;
     int work_fd = work_open(job);
-    mount_path_reject(work_fd, point, path);
+    mount_path_remember(work_fd, point, path);
     (void)close(work_fd);
     return err_set(err, ERR_NOT_FOUND, MISSING_TEXT, point);
 }
@@ -212,15 +240,36 @@ static bool identity_matches(int work_fd, const char *point) {
     return true;
 }
 
+static void change_note(const struct nested_search *s, const char *point, const char *kind) {
+    int note = s->job->order->guards_mounts ? mount_note_open(s->work_fd, point, kind) : -1;
+    if (note >= 0) (void)close(note);
+}
+
+static void nested_record(void *ctx, const char *point) {
+    const struct nested_search *s = ctx;
+    if (!nested_is_guarded(s, point) || !is_mounted(s->work_fd, point) || !identity_of(point)) return;
+    mount_nested_add(s->work_fd, point);
+    if (!identity_matches(s->work_fd, point)) change_note(s, point, MOUNT_NOTE_CHANGED);
+}
+
+static void nested_bare_note(void *ctx, const char *point) {
+    if (nested_is_bare(ctx, point)) change_note(ctx, point, MOUNT_NOTE_BARE);
+}
+
+/* A path that a task mounts without its original disk exists already, so accepting that state must not release it. */
 void mount_guard_record(const struct job *job, const char *path) {
     char point[PATH_MAX];
     const char *real = guarded_path(job, path);
     if (!real) return;
-    int work_fd = work_open(job), note = -1;
-    mount_path_forget(work_fd, path);
-    bool is_bare = unmounted_find(work_fd, real, point);
-    if ((is_bare || !identity_matches(work_fd, point)) && job->order->guards_mounts)
-        note = mount_note_open(work_fd, point, is_bare ? MOUNT_NOTE_BARE : MOUNT_NOTE_CHANGED);
-    if (note >= 0) (void)close(note);
-    (void)close(work_fd);
+    struct nested_search search = {job, work_open(job), path, real, NULL};
+    bool is_bare = unmounted_find(search.work_fd, real, point);
+    bool is_original = !is_bare && identity_matches(search.work_fd, point);
+    if (!is_original) change_note(&search, point, is_bare ? MOUNT_NOTE_BARE : MOUNT_NOTE_CHANGED);
+    if (is_original && is_expected(search.work_fd, point))
+        mount_path_remember(search.work_fd, point, path);
+    else
+        mount_path_forget(search.work_fd, path);
+    mount_table_visit_below(real, job->order->work, nested_record, &search);
+    mount_nested_visit(search.work_fd, real, nested_bare_note, &search);
+    (void)close(search.work_fd);
 }
