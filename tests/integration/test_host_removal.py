@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import json
 import os
+import re
 import tarfile
 import threading
 import urllib.request
@@ -301,12 +302,21 @@ def test_a_host_path_and_a_frameworks_task_are_lost_only_after_a_confirmation(wh
         db = {"image": bed.image, "command": "sleep 999", "stop_signal": "SIGKILL", "volumes": [f"{files}:/data"]}
         bed.up("files", {"services": {"db": db | {"x-host": True, "x-drain": "0s"}}})
         bed.shell("files-db", "echo saved >/data/row")
+        for name in "plain", "ended", "read":
+            (bed.where / name).mkdir()
+        mounts = ("-v", f"{bed.where}/plain:/mnt", "-v", f"{bed.where}/read:/opt:ro", "-v", "/var/log:/var/log")
+        bed.cli("run", "--name", "plain", "--image", bed.image, *mounts, "sleep 999")
+        bed.cli("run", "--name", "ended", "--image", bed.image, "-v", f"{bed.where}/ended:/mnt", "sleep 999")
+        bed.cli("stop", "ended")
         with Framework(bed.masters[0].host, "spark", user="root") as framework:
             framework.run("executor")
             bed.cli("agent", "undrain", "a1")
             question = bed.text("host", "remove", "a2", status=1, **as_root)
             assert f"the files in host path {files}" in question and "the running tasks of spark" in question
             assert not agent_row(bed, "a2").get("drained")
+            plan = bed.text("host", "remove", "a2", "--plan", **as_root)
+            paths = set(re.findall(r"the files in host path ([\w/.-]+\w)", plan))
+            assert paths == {str(bed.where / name) for name in ("files", "plain", "ended")}
 
             report = bed.must("host", "remove", "a2", "--yes", **as_root)
             assert "a2 was removed, but services wait for its volumes" in report

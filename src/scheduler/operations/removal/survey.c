@@ -14,6 +14,7 @@
 #include "scheduler/state/drain.h"
 #include "scheduler/state/points/mirrors.h"
 #include "scheduler/state/volumes/replicas.h"
+#include "services/spec/spec_paths.h"
 
 #define KEY_OF_LIVE_HOST (UINT64_C(1) << 55) /* the kind is above this bit, and an ID below it */
 
@@ -177,6 +178,45 @@ static void volumes_survey(struct surveyor *s) {
     }
 }
 
+/* ---- host paths without a record ---- */
+
+/* Only the single copies and jobs of stacks have records of their host paths, which volume_survey covers. */
+static bool path_has_record(const struct surveyor *s, const char *path) {
+    for (const struct volume *v = NULL; (v = neighbour_after(state_volumes_of(s->state, s->agent), v));)
+        if (volume_is_path(v) && host_path_within(path, v->name)) return true;
+    return false;
+}
+
+static void version_paths_survey(struct surveyor *s, const struct version *version) {
+    const Conclave__Services__Spec *spec = version ? version->parsed : NULL;
+    char path[HOST_PATH_BYTES];
+    for (size_t i = 0; spec && i < spec->n_volumes; i++) {
+        if (!spec_host_path(spec, i, path) || !spec_mount_writes(spec, i) || host_path_is_system(path)) continue;
+        if (spec_path_is_shared(spec, path) || host_paths_have(version->remote_paths, path)) continue;
+        if (path_has_record(s, path)) continue;
+        lose(s, loss_of(LOSS_HOST_PATH, hash64_of(path, strlen(path)), builder_text(s->arena, "%s", path), 0));
+    }
+}
+
+static bool has_run_on_host(const struct surveyor *s, uint64_t number) {
+    const struct task *task = state_task(s->state, number);
+    return task && task->agent == s->agent->number && task->started_wall_ms;
+}
+
+/* Recent tasks count too, because a stopped service, a job, or a copy that has moved leaves its files behind. */
+static void paths_survey(struct surveyor *s) {
+    for (const struct service *service = NULL;
+         (service = state_service_next(s->state, service ? service->number : 0));) {
+        if (service->removed || !spec_has_host_paths(state_version(s->state, service->version)->parsed)) continue;
+        for (const struct slot *slot = NULL; (slot = service_slot_after(service, slot));) {
+            if (has_run_on_host(s, slot->old_task)) version_paths_survey(s, state_version(s->state, slot->old_version));
+            if (has_run_on_host(s, slot->task) || has_run_on_host(s, slot->end0) || has_run_on_host(s, slot->end1) ||
+                has_run_on_host(s, slot->end2))
+                version_paths_survey(s, state_version(s->state, slot->version));
+        }
+    }
+}
+
 /* ---- restore points and images ---- */
 
 static bool point_is_elsewhere(const struct surveyor *s, const struct point *point) {
@@ -254,6 +294,7 @@ static void agent_survey(struct surveyor *s) {
     s->found.is_live = s->agent->status == AGENT_ACTIVE && agents_here(agents, s->agent->number);
     s->found.is_undecided = recovery_agent_may_reconnect(agents, s->agent);
     volumes_survey(s);
+    paths_survey(s);
     tasks_survey(s);
     points_survey(s);
     for (const struct image *image = NULL; (image = state_image_next(s->state, image ? image->number : 0));)
