@@ -3,9 +3,15 @@
  * tests/kernels/test_only_copy.py covers the agents. */
 #include "../lib/cmocka_all.h"
 
+#include <string.h>
+
+#include "base/alarm_table/table.h"
 #include "planner_rig.h"
 #include "scheduler/agents/point_orders.h"
+#include "scheduler/api/points/point_alarms.h"
 #include "scheduler/planner/replica_verdict.h"
+#include "scheduler/reader/survival/lost_undos.h"
+#include "scheduler/state/points/mirrors.h"
 #include "scheduler/state/points/trashed_replicas.h"
 #include "scheduler/state/volumes/replicas.h"
 
@@ -127,6 +133,63 @@ static void a_current_secondary_becomes_a_mirror(void **unused) {
     assert_int_equal(removal->point, POINT);
     trash_report(second, removal);
     assert_int_equal(state_point_count(rig.w.state), 1);
+}
+
+static void snapshot_report(const struct agent *agent, const struct point *trash) {
+    Conclave__Points__Point p = CONCLAVE__POINTS__POINT__INIT, *list = &p;
+    Conclave__Points__Origin origin = CONCLAVE__POINTS__ORIGIN__INIT;
+    p.id = POINT + 1;
+    p.kind = POINT_KIND(SNAPSHOT);
+    p.cause = POINT_CAUSE(MANUAL);
+    p.role = trash->role;
+    p.volume = trash->name;
+    p.has_mark = p.has_bytes = origin.has_replicated_bytes = true;
+    p.mark = (ProtobufCBinaryData){sizeof trash->mark, (uint8_t *)(uintptr_t)trash->mark};
+    p.wall_ms = trash->wall_ms - 1;
+    p.origin = &origin;
+    origin.replicated_bytes = REPLICA_BYTES_LEAST;
+    APPLY(point_inventory, .agent = agent->number, .registered = agent->registered, .found = &list, .n_found = 1);
+}
+
+static bool first_machine_loses(const char *text) {
+    struct json_writer w;
+    struct buf out;
+    buf_init(&out, 1000);
+    json_writer_init(&w, &out);
+    json_begin_object(&w);
+    const struct caller viewer = {.granted = 1u << RIGHT_VIEW};
+    lost_undos_write(&w, &(struct view){.state = rig.w.state, .caller = &viewer}, first, "");
+    json_end_object(&w);
+    const bool found = memmem(out.data, out.len, text, strlen(text)) != NULL;
+    buf_done(&out);
+    return found;
+}
+
+static void the_points_of_a_removed_volume_are_at_risk_until_they_are_mirrored(void **unused) {
+    (void)unused;
+    static struct alarms alarms;
+    replicated_deploy();
+    const struct replica_view view = view_now();
+    volume_trash();
+    const struct point *trash = state_point(rig.w.state, POINT);
+    snapshot_report(first, trash);
+    assert_true(first_machine_loses("{\"volume\":\"rows\",\"role\":\"*\",\"points\":2}"));
+    trash_report(second, removal_of(second, &view));
+    assert_true(first_machine_loses("\"points\":1}"));
+
+    APPLY(point_mirror, .point = POINT + 1, .what = MIRROR_STEP(ADD),
+          .machine = {sizeof second->uuid, (uint8_t *)(uintptr_t)second->uuid});
+    Conclave__Log__MirrorFailure failure = CONCLAVE__LOG__MIRROR_FAILURE__INIT, *failures = &failure;
+    failure.point = POINT + 1;
+    failure.error = (char *)"the disk is full";
+    APPLY(point_inventory, .agent = second->number, .registered = second->registered, .failures = &failures,
+          .n_failures = 1);
+    point_alarms(rig.w.state, trash->wall_ms, &alarms);
+    assert_int_equal(alarms.n, 1);
+    assert_string_equal(alarms.items[0].code, ALARM_RESTORE_POINT_NOT_MIRRORED);
+
+    snapshot_report(second, trash);
+    assert_false(first_machine_loses("points"));
 }
 
 static void an_outdated_replica_gets_no_origin_even_if_the_trash_is_empty(void **unused) {
@@ -304,6 +367,7 @@ static void an_undo_that_is_canceled_after_the_promotion_leaves_a_whole_volume(v
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_current_secondary_becomes_a_mirror),
+        TEST(the_points_of_a_removed_volume_are_at_risk_until_they_are_mirrored),
         TEST(an_outdated_replica_gets_no_origin_even_if_the_trash_is_empty),
         TEST(a_replaced_replica_learns_that_a_choice_has_discarded_it),
         TEST(a_purge_of_the_trash_reaches_an_offline_secondary),

@@ -10,6 +10,7 @@
 #include "scheduler/state/points/evicted_points.h"
 #include "scheduler/state/points/mirrors.h"
 #include "scheduler/state/points/protections.h"
+#include "scheduler/state/points/trashed_replicas.h"
 
 #define SNAPSHOT_LATE_MS (UINT64_C(6) * 3600 * 1000)
 #define RESTORE_STUCK_MS (UINT64_C(5) * 60 * 1000)
@@ -71,19 +72,23 @@ static void restores_check(const struct state *state, uint64_t wall_ms, struct a
 /* One warning stands for all points of a volume, which usually fail for the same reason. */
 static void mirrors_check(const struct state *state, struct alarms *ret) {
     struct alarm_quota quota = {0};
-    struct bits reported = {0};
+    struct bits reported = {0}, reported_trash = {0};
     char next[sizeof ret->items->next];
     for (const struct mirror *m = NULL; (m = state_mirror_next(state, m ? m->number : 0));) {
         if (m->phase != MIRROR_FETCHING || !*m->error) continue;
-        const struct volume *v = point_mirrored_volume(state, state_point(state, m->point));
-        if (!v || !bits_add(&reported, v->number) || !alarm_quota_take(&quota, v->role)) continue;
-        (void)snprintf(next, sizeof next, "%s; see conclave volume history %.255s", m->error, v->name);
+        const struct point *point = state_point(state, m->point);
+        const struct volume *v = point_mirrored_volume(state, point);
+        const struct point *trash = v ? NULL : point_mirrored_trash(state, point);
+        const bool is_first = v ? bits_add(&reported, v->number) : trash && bits_add(&reported_trash, trash->number);
+        if (!is_first || !alarm_quota_take(&quota, point->role)) continue;
+        (void)snprintf(next, sizeof next, "%s; see conclave volume history %.255s", m->error, point->name);
         alarms_add(ret, ALARM_RESTORE_POINT_NOT_MIRRORED, 0, next,
                    "restore points of volume %.80s cannot be copied to %.64s, so one machine's loss would destroy them",
-                   v->name, m->machine);
-        alarms_last_about(ret, v->number);
+                   point->name, m->machine);
+        alarms_last_about(ret, v ? v->number : trash->id);
     }
     bits_clear(&reported);
+    bits_clear(&reported_trash);
 }
 
 static void evictions_check(const struct state *state, struct alarms *ret) {

@@ -223,14 +223,6 @@ static bool point_review(const struct review *r) {
     return r->trash && trash_sides_plan(r);
 }
 
-static const struct point *trash_find(const struct state *state, const struct point *point, int *work) {
-    if (!point->replicated_bytes || point->kind == POINT_KIND(TRASH) || point->cause == POINT_CAUSE(EXPORT))
-        return NULL;
-    *work -= TRASH_WORK;
-    const struct point *trash = trashed_replica_of(state, point->role, point->name, point->mark);
-    return trash && point_is_usable(trash) ? trash : NULL;
-}
-
 bool mirror_policy_run(struct mirror_policy *policy, const struct state *state) {
     for (int work = SCAN_WORK; work > 0 && state_keeps_mirrors(state); work--) {
         const struct point *point = state_point_next(state, policy->last_point);
@@ -241,7 +233,8 @@ bool mirror_policy_run(struct mirror_policy *policy, const struct state *state) 
         const bool may_be_replicated = family && family->replicated;
         const struct volume *volume = may_be_replicated ? point_mirrored_volume(state, point) : NULL;
         if (may_be_replicated) work -= (int)family->count;
-        const struct point *trash = volume ? NULL : trash_find(state, point, &work);
+        const struct point *trash = volume ? NULL : point_mirrored_trash(state, point);
+        if (!volume && point->replicated_bytes) work -= TRASH_WORK;
         (void)point_review(&(struct review){policy, state, point, point_agent(state, point), volume, trash, &work});
     }
     return policy->last_point != 0;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Finds the replicated volumes that would survive the loss of a machine or zone, but lose restore points with it. */
+ * Finds the replicated volumes that would lose restore points with a machine or zone, including removed ones. */
 #ifndef CONCLAVE_SCHEDULER_READER_SURVIVAL_LOST_UNDOS_H
 #define CONCLAVE_SCHEDULER_READER_SURVIVAL_LOST_UNDOS_H
 

@@ -19,6 +19,13 @@ const struct point *trashed_replica_of(const struct state *state, const char *ro
     return newest;
 }
 
+const struct point *point_mirrored_trash(const struct state *state, const struct point *point) {
+    if (!point->replicated_bytes || point_is_backup(point) || point->kind == POINT_KIND(TRASH)) return NULL;
+    if (point->cause == POINT_CAUSE(EXPORT)) return NULL;
+    const struct point *trash = trashed_replica_of(state, point->role, point->name, point->mark);
+    return trash && point_is_usable(trash) ? trash : NULL;
+}
+
 static bool is_stored_on(const struct state *state, const struct point *point, const struct agent *agent) {
     const struct mirror *mirror = point_mirror_at(state, point, agent->uuid);
     return point_is_usable(point) &&

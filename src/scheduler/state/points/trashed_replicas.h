@@ -13,6 +13,9 @@ bool point_is_trashed_replica(const struct point *point);
 /* Returns the newest such point of the volume with this mark, or NULL. */
 const struct point *trashed_replica_of(const struct state *state, const char *role, const char *name,
                                        const uint8_t mark[16]);
+/* For a snapshot or replaced data of a replicated volume that was removed: returns the usable trash entry on whose
+ * machines the point belongs, or NULL. */
+const struct point *point_mirrored_trash(const struct state *state, const struct point *point);
 /* Whether the item's volume may take its point as the primary replica. Only the agent knows if that is an image. */
 bool restore_may_reuse_image(const struct state *state, const struct volume_job_item *item);
 /* Returns the ID of the trashed image that the volume's replica on this agent takes over, or 0. */
