@@ -108,6 +108,18 @@ def test_a_single_copy_stays_with_its_path_and_stops_first_and_its_readers_follo
     assert homes(site) == [(str(site.data), other)]
 
 
+def test_a_move_names_the_job_whose_other_volume_stays_behind(site):
+    job = {**IDLE, "x-schedule": {"cron": "0 0 1 1 *"}, "volumes": ["left:/left:ro", "right:/right:ro"]}
+    writers = {name: {**IDLE, "volumes": [f"{name}:/data"]} for name in ("left", "right")}
+    site.text("agent", "drain", "a2")
+    site.write({**writers, "backup": job}, volumes={"left": None, "right": None})
+    site.up()
+    site.text("agent", "undrain", "a2")
+    said = site.text("volume", "move", f"{site.name}_left", "a2")
+    assert f"{site.name}-backup cannot start" in said and f"run: conclave volume move {site.name}_right a2" in said
+    assert "cannot start" not in site.text("volume", "move", f"{site.name}_right", "a2")
+
+
 def test_a_take_over_is_refused_until_a_constraint_names_the_machine_of_the_files(site):
     pg, reader = ({"sh": "", "volumes": [f"{site.data}:/data{mode}"]} for mode in ("", ":ro"))
     site.data.mkdir()

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "cli/term/interrupt.h"
 #include "cli/client/lookup.h"
+#include "cli/service/notes/note_filter.h"
 #include "cli/service/notes/volume_notes.h"
 #include "cli/term/print.h"
 #include "cli/service/volume_find.h"
@@ -133,6 +134,8 @@ static int move_begin(struct move *m, const char *machine, bool detach) {
     if (rc == ERR_EXISTS && unsure) return move_follow(m); /* the first attempt may have moved it already */
     if (rc) return rc;
     m->id = changed->move;
+    for (size_t i = 0; i < changed->n_warnings; i++)
+        service_warn("%s", changed->warnings[i]);
     const Conclave__Catalog__Replication *r = m->source->replication;
     if (m->id && r && r->current && r->secondary_agent_id && strcmp(r->secondary_agent_id, m->target_id) != 0)
         volume_report_single_replica(m->source);

@@ -12,6 +12,7 @@
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/volumes/replica_advice.h"
 #include "scheduler/api/volumes/reserved_machines.h"
+#include "scheduler/api/volumes/volume_advice.h"
 #include "scheduler/api/volumes/volume_rights.h"
 #include "scheduler/planner/replica_plan.h"
 #include "scheduler/reader/misfits.h"
@@ -26,6 +27,16 @@ void serve_list_volumes(struct call *call) {
 }
 
 /* ---- changes ---- */
+
+static void move_propose(const struct call *call, const struct volume *volume, const struct agent *target) {
+    Conclave__Catalog__VolumeChanged draft = CONCLAVE__CATALOG__VOLUME_CHANGED__INIT;
+    struct volume_notes notes = {0};
+    char *warnings[VOLUME_NOTES_MAX];
+    volume_move_notes(call->lead->state, volume, target, &notes);
+    for (draft.warnings = warnings; draft.n_warnings < notes.count; draft.n_warnings++)
+        warnings[draft.n_warnings] = notes.texts[draft.n_warnings];
+    call_propose(call, COMMAND(volume_move, .volume = volume->number, .agent_id = target->id), &draft.base);
+}
 
 /* Apply refuses what is unsafe. This refuses a machine on which the volume's copies could not start. */
 static void move_serve(const struct call *call, const struct volume *volume, const char *machine) {
@@ -49,7 +60,7 @@ static void move_serve(const struct call *call, const struct volume *volume, con
                         "The masters were rolled back to before this volume's last move, so moving it requires "
                         "feature level 5: see conclave upgrade check");
     else if (volume_agent(state, volume) == target || volume_target_check(call, target, volume->role))
-        call_propose(call, COMMAND(volume_move, .volume = volume->number, .agent_id = target->id), NULL);
+        move_propose(call, volume, target);
 }
 
 static enum replica_choice choice_of(const Conclave__Catalog__VolumeChange *body) {

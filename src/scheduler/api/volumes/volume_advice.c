@@ -325,6 +325,60 @@ void volume_scale_notes(const struct state *state, const Conclave__Log__ServiceS
              service->name);
 }
 
+/* ---- a move ---- */
+
+struct move {
+    const struct state *state;
+    const struct agent *source, *target;
+    const struct volume *movers[VOLUMES_MOVING_MAX];
+    uint32_t count;
+};
+
+static bool is_mover(const struct move *m, const struct volume *volume) {
+    for (uint32_t i = 0; i < m->count; i++)
+        if (m->movers[i] == volume) return true;
+    return false;
+}
+
+/* Returns a volume or host path that the service needs together with one of the movers, and that stays behind. */
+static const struct volume *left_behind(const struct move *m, const struct service *service) {
+    const struct policy *policy = wanted_of(m->state, service);
+    const struct volume *left = NULL;
+    bool follows = false;
+    for (const struct spec_mount *mount = policy->mounts; mount < policy->mounts + policy->mount_count; mount++) {
+        const bool has_home = mount->shared || service_single(service);
+        const struct volume *v = has_home ? volume_mounted_on(m->state, service, mount, m->source) : NULL;
+        if (!v) continue;
+        if (is_mover(m, v))
+            follows = true;
+        else if (!left && !volume_mounted_on(m->state, service, mount, m->target) &&
+                 !volume_arriving_at(m->state, v->role, v->name, m->target))
+            left = v;
+    }
+    return follows ? left : NULL;
+}
+
+void volume_move_notes(const struct state *state, const struct volume *volume, const struct agent *target,
+                       struct volume_notes *ret) {
+    struct move m = {.state = state, .source = volume_agent(state, volume), .target = target};
+    if (!m.source || m.source == target) return;
+    const uint32_t framework = state_services_framework(state, volume->role);
+    m.count = volume_companions(state, volume, m.movers);
+    for (const struct service *s = NULL; (s = state_service_next(state, s ? s->number : 0));) {
+        const struct volume *left = s->framework == framework && !s->removed ? left_behind(&m, s) : NULL;
+        if (left && volume_is_path(left))
+            VOLUME_NOTE(ret,
+                        "%.64s cannot start after this move, because it also mounts host path %.120s on %.64s; move "
+                        "those files too, or move the volume back",
+                        s->name, left->name, m.source->hostname);
+        else if (left)
+            VOLUME_NOTE(ret,
+                        "%.64s cannot start while volume %.80s stays on %.40s; to move that one too, run: conclave "
+                        "volume move %.80s %.40s",
+                        s->name, left->name, m.source->hostname, left->name, target->hostname);
+    }
+}
+
 /* ---- alarms ---- */
 
 static void not_kept_alarm(const struct state *state, struct alarms *ret) {

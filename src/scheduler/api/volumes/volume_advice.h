@@ -5,7 +5,7 @@
 
 #include "base/alarms.h"
 #include "conclave/log.pb-c.h"
-#include "scheduler/state/state.h"
+#include "scheduler/state/volumes/volumes.h"
 
 #define VOLUME_NOTES_MAX  4
 #define VOLUME_NOTE_BYTES 400
@@ -28,6 +28,9 @@ int volume_put_check(const struct state *state, Conclave__Log__ServicePut *put, 
 /* The same for each of several puts, without notes. The error begins with the name of the put. */
 int volume_puts_check(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count, struct err *err);
 void volume_scale_notes(const struct state *state, const Conclave__Log__ServiceScale *scale, struct volume_notes *ret);
+/* Names the services and jobs that cannot start after this move, because another of their volumes stays behind. */
+void volume_move_notes(const struct state *state, const struct volume *volume, const struct agent *target,
+                       struct volume_notes *ret);
 void volume_alarms(const struct state *state, struct alarms *ret);
 
 #endif
