@@ -175,6 +175,7 @@ def test_a_full_volume_is_named_and_can_be_emptied_or_removed(site):
         run_in_last_copy(site, "app-main", f"exec 3>/data/junk; {FILL}; exec 3>&-")
         assert "restart" not in await_alarm(site, FULL, "largest user: service app-main", "volume app_data")
 
+    site.user("tenant", "run * in images")
     up(site, "app", volumes=["data:/data"], environment=["FIXED=1"])
     fill()
     take_last_blocks()
@@ -194,7 +195,9 @@ def test_a_full_volume_is_named_and_can_be_emptied_or_removed(site):
     site.down("app")
     await_alarm(site, FULL, "largest user: volume app_data")
     take_last_blocks()
-    warning = site.cli("volume", "rm", "app_data").stderr
+    assert FULL not in site.text("status", user="tenant", status=None)
+    assert [row.get("disk_full") for row in site.get("volumes?name=app_data", user="tenant")["volumes"]] == [True]
+    warning = site.cli("volume", "rm", "app_data", user="tenant").stderr
     assert "permanently" in warning and "volume restore" not in warning
     await_space(site)
 

@@ -14,7 +14,7 @@ import { Field, Form, open } from './dialog.js';
  *   synced_percent?: number, previous?: string, previous_agent_id?: string}} Replication
  * @typedef {{number: number, name: string, role: string, machine: string, agent_id?: string, reachable: boolean,
  *   state: string, current: boolean, trouble: boolean, reason: string, bytes: number, users?: User[],
- *   moving_to?: string, copied_bytes?: number, replication?: Replication}} Volume
+ *   moving_to?: string, copied_bytes?: number, disk_full?: boolean, replication?: Replication}} Volume
  */
 
 /** @type {(volume: Volume, verb: string, body?: object) => Promise<unknown>} */
@@ -53,10 +53,15 @@ const FORMS = {
   }),
   Delete: (volume) => ({
     danger: true,
-    done: (/** @type {{trash_ms?: number}} */ { trash_ms: ms }) =>
-      (ms ? `${volume.name} goes to the trash for up to ${duration(ms)}.` : `${volume.name} is being deleted.`),
-    text: `The volume (${bytes(volume.bytes)}) goes to the trash, and is then listed under restore points. `
-      + 'If the trash is turned off or the cluster is not fully upgraded, its files are deleted permanently.',
+    done: (/** @type {{trash_ms?: number, disk_full?: boolean}} */ { trash_ms: ms, disk_full: full }) => {
+      if (full) return `${volume.name} is unlikely to remain in the trash, because its disk is full.`;
+      return ms ? `${volume.name} goes to the trash for up to ${duration(ms)}.` : `${volume.name} is being deleted.`;
+    },
+    text: volume.disk_full
+      ? `The disk of ${volume.machine} is full, so its trash is emptied within seconds. `
+        + `Expect to lose the volume's data (${bytes(volume.bytes)}) permanently.`
+      : `The volume (${bytes(volume.bytes)}) goes to the trash, and is then listed under restore points. `
+        + 'If the trash is turned off or the cluster is not fully upgraded, its files are deleted permanently.',
     act: () => change('DELETE', `volumes/${volume.number}`),
   }),
 };

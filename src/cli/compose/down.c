@@ -155,8 +155,6 @@ static int down(struct compose *c, const struct down *d) {
     if (rc == 0 && !c->has_file && (d->volumes || d->images)) rc = nearby_file_read(c);
     if (rc == 0 && d->volumes)
         rc = compose_volumes_select(c, services, c->operands.count ? VOLUMES_MOUNTED : VOLUMES_OF_PROJECT, &volumes);
-    for (size_t i = 0; rc == 0 && volumes && i < volumes->n_volumes; i++)
-        (void)volume_full_disk_warn(&c->client, volumes->volumes[i]);
     if (rc == 0 && volumes && volumes->n_volumes && !d->yes && !c->dry_run) rc = deletion_confirm(c, volumes);
     if (rc == 0 && !services.count) {
         options_announce_cluster(); /* The stack may be running in another one. */
@@ -201,9 +199,9 @@ static int stopped_remove(struct compose *c, bool stop, bool force, bool with_vo
     if (count == 0) service_say(&c->client, "No stopped services");
     for (size_t i = 0; i < count; i++)
         fprintf(stderr, "Going to remove %s\n", services.items[i].view->services[0]->name);
-    if (count == 0 || !(force || c->dry_run || compose_confirm("Are you sure?"))) return 0;
-    if (with_volumes) rc = compose_volumes_select(c, services, VOLUMES_ANONYMOUS, &volumes);
-    return rc ? rc : removal_run(c, services, NO_TIMEOUT, volumes, NULL);
+    if (count && with_volumes) rc = compose_volumes_select(c, services, VOLUMES_ANONYMOUS, &volumes);
+    if (rc || count == 0 || !(force || c->dry_run || compose_confirm("Are you sure?"))) return rc;
+    return removal_run(c, services, NO_TIMEOUT, volumes, NULL);
 }
 
 CLI_COMMAND("compose", "rm", compose_rm_main, "[SERVICE...]", .help = "remove stopped services");

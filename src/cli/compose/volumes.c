@@ -154,7 +154,10 @@ int compose_volumes_select(struct compose *c, struct deployed_services services,
             (*ret)->volumes[count++] = volume;
     }
     (*ret)->n_volumes = count;
-    return roles_check(c, *ret);
+    rc = roles_check(c, *ret);
+    for (size_t i = 0; rc == 0 && i < count; i++)
+        (void)volume_full_disk_warn(client, (*ret)->volumes[i]);
+    return rc;
 }
 
 int compose_volumes_delete(struct compose *c, const VolumeList *list, uint64_t *ret_trash_ms) {

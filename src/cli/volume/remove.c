@@ -24,12 +24,11 @@ typedef Conclave__Catalog__VolumeChanged VolumeChanged;
 
 /* ---- full disks ---- */
 
-/* Only the leader has the agents' alarms. The result is false for a user who may not read them. */
-static bool disk_is_full(struct service_client *c, const VolumeRow *v) {
+/* Masters before 0.6.0 report a full disk only as an alarm, which only the leader has, and not every user may read. */
+static bool has_full_disk_alarm(struct service_client *c, const VolumeRow *v) {
     const Conclave__Admin__Status *status = NULL;
     struct err ignored = {0};
     char prefix[80];
-    if (*v->name == '/' || !v->reachable) return false;
     if (api_read(&c->o, API(get_status, &status), STATUS_MS, &c->arena, &ignored)) return false;
     uint64_t leader = status->leader ? status->leader->id : 0;
     if (leader && leader != status->node &&
@@ -41,6 +40,17 @@ static bool disk_is_full(struct service_client *c, const VolumeRow *v) {
         if (!strcmp(alarm->code, ALARM_AGENT_DISK_FULL) && !strncmp(alarm->text, prefix, strlen(prefix))) return true;
     }
     return false;
+}
+
+/* The row may be from a follower, which does not know about disks. A plain read is relayed to the leader. */
+static bool disk_is_full(struct service_client *c, const VolumeRow *v) {
+    VolumeList *list = NULL;
+    struct err ignored = {0};
+    if (*v->name == '/' || !v->reachable) return false;
+    const struct api_call *call = API(list_volumes, &list, .name = v->name, .role = v->role, .machine = v->agent_id);
+    const VolumeRow *now =
+        api_read(&c->o, call, STATUS_MS, &c->arena, &ignored) ? v : volume_of_number(list, v->number);
+    return (now && now->disk_full) || has_full_disk_alarm(c, v);
 }
 
 bool volume_full_disk_warn(struct service_client *c, const VolumeRow *v) {
@@ -165,7 +175,7 @@ int volume_removal_report(struct service_client *c, const struct volume_removal 
     if (!changed->trash_ms)
         stack_report("note: %s does not go to the trash, because %s", v->name,
                      changed->no_trash ? changed->no_trash : "the masters run an older release");
-    else if (removal->was_full)
+    else if (removal->was_full || changed->disk_full)
         stack_report("note: %s is unlikely to remain in the trash, because the disk of %s was full; see conclave "
                      "volume history",
                      v->name, v->machine);

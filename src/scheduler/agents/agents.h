@@ -142,6 +142,8 @@ bool agents_offerable(struct agents *a, uint32_t agent);
 bool agents_relieved_by(struct agents *a, uint32_t agent, const char *task_id);
 /* Returns how many bytes must be freed on a full disk before the agent starts tasks again, or 0 if it is not full. */
 uint64_t agents_disk_relief_bytes(struct agents *a, uint32_t agent);
+/* Whether the agent reports AGENT_DISK_FULL, for a lack of either bytes or inodes. */
+bool agents_disk_is_full(struct agents *a, uint32_t agent);
 /* How many tasks it can hold, with ended ones that nobody has acknowledged. 0: not known. */
 uint32_t agents_tasks_max(struct agents *a, uint32_t agent);
 /* What contains the tasks of an agent (link.proto, Hello). NULL: not known. */

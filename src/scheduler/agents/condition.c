@@ -72,6 +72,13 @@ uint64_t agents_disk_relief_bytes(struct agents *a, uint32_t agent) {
     return l && offers_nothing(l) ? l->condition->disk_relief_bytes : 0;
 }
 
+bool agents_disk_is_full(struct agents *a, uint32_t agent) {
+    const struct agent_link *l = agents_link_of(a, agent);
+    for (size_t i = 0; l && l->condition && i < l->condition->n; i++)
+        if (!strcmp(l->condition->alarms[i].code, ALARM_AGENT_DISK_FULL)) return true;
+    return false;
+}
+
 /* Peers notice the loss of a machine slightly before the leader does, and its return slightly later. */
 static bool is_absent_lately(struct agents *a, uint32_t agent) {
     const struct agent_soft *soft = agents_soft(a, agent);

@@ -145,7 +145,7 @@ static const struct {
     [QUESTION_TASK_ROWS] = {rows_tasks, 0, NULL},
     [QUESTION_FRAMEWORK_ROWS] = {rows_frameworks, 0, NULL},
     [QUESTION_MACHINES] = {machines_write, SOFT_AGENTS, NULL},
-    [QUESTION_VOLUMES] = {volumes_write, 0, NULL},
+    [QUESTION_VOLUMES] = {volumes_write, SOFT_AGENTS, NULL},
     [QUESTION_POINTS] = {points_write, 0, NULL},
     [QUESTION_BACKUPS] = {backups_write, 0, NULL},
     [QUESTION_BACKUP_STATUS] = {backup_status_write, 0, NULL},

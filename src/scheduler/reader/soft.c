@@ -182,6 +182,7 @@ static bool agent_copy(struct soft *s, const struct soft_sources *from) {
     copy->offerable = agents_offerable(from->agents, agent->number);
     copy->containment = containment_place(s, agents_containment(from->agents, agent->number));
     copy->disk_bytes = agents_free_bytes(from->agents, agent);
+    copy->disk_full = agents_disk_is_full(from->agents, agent->number);
     copy->use = agents_use(from->agents, agent->number);
     struct pool_agent lent;
     pool_agent_read(offers_pool(from->offers), agent->number, &lent);

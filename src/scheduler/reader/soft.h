@@ -30,6 +30,7 @@ struct soft_agent {
     uint32_t number;
     bool here, offerable;          /* has said hello to this leader; can start tasks */
     bool flapping;                 /* agents_link_flaps */
+    bool disk_full;                /* agents_disk_is_full */
     uint8_t stall;                 /* enum agent_stall */
     uint8_t containment;           /* place in soft.containments; 0: not told */
     uint32_t machine_reserved_for; /* a framework whose large task waits for the agent; 0: none */

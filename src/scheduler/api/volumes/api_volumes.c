@@ -146,6 +146,8 @@ static void remove_serve(const struct call *call, const struct volume *volume, b
     draft.no_trash = (char *)(purge ? "it is purged" : no_trash_reason(state, volume));
     draft.has_trash_ms = !draft.no_trash;
     draft.trash_ms = state_config(state)->trash_keep_ms;
+    draft.has_disk_full = draft.disk_full =
+        !draft.no_trash && agents_disk_is_full(call->parts->agents, volume_agent(state, volume)->number);
     const struct agent *secondary = volume_secondary_is_current(volume) ? volume_secondary(state, volume) : NULL;
     draft.has_trashes_secondary = draft.trashes_secondary = !draft.no_trash && state_keeps_replica_images(state) &&
                                                             secondary &&

@@ -113,7 +113,8 @@ static void replication_write(struct json_writer *w, const struct state *state, 
     json_end_object(w);
 }
 
-static void row_write(struct json_writer *w, const struct state *state, const struct volume *v) {
+static void row_write(struct json_writer *w, const struct view *view, const struct volume *v) {
+    const struct state *state = view->state;
     const struct agent *agent = volume_agent(state, v);
     const struct agent *target = v->phase == VOLUME_MOVING ? state_agent_by_uuid(state, v->target) : NULL;
     struct buf reason;
@@ -143,6 +144,8 @@ static void row_write(struct json_writer *w, const struct state *state, const st
     if (volume_is_cluster_wide(state, v->role, v->name)) member_bool(w, "cluster_wide", true);
     const struct volume_job *restore = state_volume_job(state, v->restore_job);
     if (restore) member_string(w, "restore_job", point_id_text(restore->id, (char[POINT_ID_TEXT]){0}));
+    if (agent && !volume_is_path(v) && soft_agent(view->soft, agent->number)->disk_full)
+        member_bool(w, "disk_full", true);
     json_end_object(w);
     buf_done(&reason);
 }
@@ -200,7 +203,7 @@ void volumes_write(struct json_writer *w, const struct question *q, const struct
     qsort(all, count, sizeof(const struct volume *), volume_order);
     member_array(w, "volumes");
     for (size_t i = 0; i < count && view_goes_on(view, w); i++)
-        if (page_takes(&page)) row_write(w, view->state, all[i]);
+        if (page_takes(&page)) row_write(w, view, all[i]);
     json_end_array(w);
     member_u64(w, "left_out", page.left_out);
     member_bool(w, "kept", state_keeps_volumes(view->state));
