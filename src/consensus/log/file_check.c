@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #define BYTES_PER_SECOND (4u << 20)
 
@@ -95,6 +97,13 @@ static int size_verify(struct file_check *c, struct disk *disk) {
     return err_set(&c->why, ERR_CORRUPT, "the file has %" PRIu64 " bytes instead of %" PRIu64, size, c->size);
 }
 
+/* Steps run on all threads of the pool, and malloc would keep the pages of one piece resident for each thread. */
+static void piece_free(uint8_t *piece, size_t len) {
+    const size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    if (len >= FILE_CHECK_PIECE && (uintptr_t)piece % page == 0) (void)madvise(piece, len - len % page, MADV_DONTNEED);
+    free(piece);
+}
+
 static int piece_verify(struct file_check *c, struct disk *disk) {
     size_t len = c->group_bytes > FILE_CHECK_PIECE ? c->group_bytes : FILE_CHECK_PIECE;
     if (len > c->size - c->offset) len = (size_t)(c->size - c->offset);
@@ -104,7 +113,7 @@ static int piece_verify(struct file_check *c, struct disk *disk) {
     int rc = disk_read_uncached(disk, c->name, c->offset, piece, padded, &c->step_bytes, &c->why);
     if (rc == 0 && c->step_bytes < len) rc = damage_at(c, c->offset + c->step_bytes, "unexpected end of file");
     if (rc == 0) rc = c->verify(c, piece, len);
-    free(piece);
+    piece_free(piece, padded);
     return rc;
 }
 
