@@ -106,11 +106,12 @@ def test_a_migration_that_runs_again_waits_for_the_port(bed):
     until("the database runs", lambda: bed.copies("again-db"))
     bed.shell("again-db", "touch /tmp/go")
     until("the site runs", lambda: bed.copies("again-web"))
-    bed.cli("compose", *flags, "stop")
-    start = bed.spawn("compose", *flags, "start")
-    assert any("port 8000" in line for line in start.stderr)
-    bed.shell("again-db", "touch /tmp/go")
-    finish(start)
+    for command in "start", "restart":
+        bed.cli("compose", *flags, "stop")
+        start = bed.spawn("compose", *flags, command)
+        assert any("port 8000" in line for line in start.stderr)
+        bed.shell("again-db", "touch /tmp/go")
+        finish(start)
 
 
 def test_a_dependency_that_fails_during_the_wait_blocks_nothing(bed):

@@ -56,7 +56,7 @@ static struct startup_member *member_find(struct startup *s, const char *name) {
 static const Dependency *need_of(const struct startup *s, const Conclave__Services__Spec *spec,
                                  const struct startup_member *on) {
     const Dependency *need = spec ? service_dependency(spec, on->name) : NULL;
-    if (!need || !s->unordered) return need;
+    if (!need || !s->unordered || spec_is_awaited(spec)) return need;
     return startup_restarts_with(s->compose, spec->stack_service, on->spec->stack_service) ? need : NULL;
 }
 

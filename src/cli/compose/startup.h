@@ -26,7 +26,7 @@ struct startup {
     struct compose *compose;
     struct intent *intent;                     /* with which the leader takes the actions; NULL: this client does */
     bool wait;                                 /* --wait */
-    bool unordered;                            /* depends_on is ignored unless it has restart: true */
+    bool unordered;                            /* only migrations and restart: true follow depends_on */
     uint64_t wait_timeout_s, timeout_s;        /* --wait-timeout or 0; --timeout or NO_TIMEOUT */
     const Conclave__Services__Spec *dependent; /* a further service whose conditions must be met, or NULL */
     struct startup_member members[COMPOSE_FILE_SERVICES];
