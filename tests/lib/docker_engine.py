@@ -20,11 +20,13 @@ CLEARED = ("DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "BUILDX_BUILDER"
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
 
 # A new /run hides the host's containerd, which dockerd would otherwise use. The engine's directory may be below /run,
-# so it is mounted again. containerd creates a directory in /opt.
+# so it is mounted again. containerd creates a directory in /opt, and dockerd writes to /var/lib/docker regardless of
+# its data-root.
 START = """
 ip link set lo up
 mount -t tmpfs tmpfs /run
 [ ! -d /opt ] || mount -t tmpfs tmpfs /opt
+mount -t tmpfs tmpfs /var/lib
 mkdir -p "$1"
 mount --no-canonicalize --rbind . "$1"
 exec docker-init -- dockerd --config-file "$1/daemon.json"
