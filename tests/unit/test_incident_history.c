@@ -170,6 +170,7 @@ static void overlapping_in_time_is_not_a_common_cause(void **unused) {
     assert_int_not_equal(incident_of(OUTAGE("unrelated", NULL)), id);
     assert_int_not_equal(incident_of(BEGIN(INCIDENT_ALARM, "VOLUME_SPLIT", .machine = "host1")), id);
     assert_int_not_equal(incident_of(BEGIN(INCIDENT_ALARM, "NETWORK_PEER_SILENT", .machine = "host3")), id);
+    assert_int_equal(incident_of(BEGIN(INCIDENT_ALARM, "PROXY_NOT_RESPONDING", .machine = "host1")), id);
     uint64_t second = MACHINE("host2");
     assert_int_equal(incident_of(BEGIN(INCIDENT_ALARM, .name = "AGENTS_SILENT")), second);
 }
