@@ -4,6 +4,9 @@
 
 #include <stdbool.h>
 
+/* Declares both sides of a function that the linker wraps. */
+#define WRAPPED(name) __typeof__(name) __real_##name, __wrap_##name
+
 /* Whether CONCLAVE_MUTANT in the environment names this bug. */
 bool mutant(const char *name);
 

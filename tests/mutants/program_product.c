@@ -13,8 +13,6 @@
 #include "wire/health/services.h"
 #include "wire/rights.h"
 
-#define WRAPPED(name) __typeof__(name) __real_##name, __wrap_##name
-
 WRAPPED(volume_install);
 int __wrap_volume_install(const struct volume_place *p, struct volume_mark *mark, struct err *err) {
     int rc = __real_volume_install(p, mark, err);

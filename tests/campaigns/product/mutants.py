@@ -8,7 +8,9 @@ import subprocess
 import sys
 import tempfile
 
-PLACEHOLDER = b"<the name of the planted bug>"  # in tests/mutants/program.c
+sys.path[:1] = [str(pathlib.Path(__file__).resolve().parents[2] / "lib")]
+from planted import plant
+
 # For each rule: the bug, and the actions and features that the seeds draw from.
 MUTANTS = {
     "data": ("move-loses-file", "move-volume,db"),
@@ -25,13 +27,9 @@ MUTANTS = {
 
 def is_caught(rule: str, program: pathlib.Path) -> bool:
     bug, names = MUTANTS[rule]
-    content = program.read_bytes()
-    if content.count(PLACEHOLDER) != 1:
-        sys.exit(f"{program} has no planted bugs; set CONCLAVE_BIN to conclave_mutant, or unset it")
     with tempfile.TemporaryDirectory(dir=program.parent) as directory:
         planted = pathlib.Path(directory, "conclave")
-        planted.write_bytes(content.replace(PLACEHOLDER, bug.encode().ljust(len(PLACEHOLDER), b"\0")))
-        planted.chmod(0o755)
+        plant(bug, program, planted)
         command = [sys.executable, "-B", str(pathlib.Path(__file__).with_name("main.py")), f"--expect={rule}"]
         command += [f"--only={names}", "--length=12", "--actions=72", "--jobs=1", "--fresh"]
         return subprocess.run(command, env=os.environ | {"CONCLAVE_BIN": str(planted)}, check=False).returncode == 0

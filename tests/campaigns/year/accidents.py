@@ -5,9 +5,11 @@ from typing import TYPE_CHECKING
 
 import postgres
 from pebble import ACME_PORT
+from testbed import until
 from testbed.packaged import PackagedHost
 
 from year.record import DATABASE
+from year.routine import ROUTINE
 from year.rules import Effects
 from year.wall_clock import DAY_S
 from year.year_site import ADDRESS, BLOG, HEARTBEAT_S, SHOP, Site, create_table
@@ -17,6 +19,7 @@ if TYPE_CHECKING:
 
 DELIVERY_S = 5
 ALERT_S = 40 + DELIVERY_S  # "When a service is down" in docs/reference/ALERT-RULES.md
+ROLL_PATIENCE_S = 600
 CLOCK_ERRORS_S = 600, -600, 5 * 3600, -5 * 3600, 3 * DAY_S
 
 
@@ -31,6 +34,30 @@ def power_cut(life: "Life", choice: int) -> None:
     print(f"    {host.name} loses power", flush=True)
     life.site.power_cut(host)
     life.await_alert(f"machine {host.name}")
+
+
+def roll_in_outage(life: "Life", choice: int) -> None:
+    """The monthly roll begins while a master's host is off. It must wait for that host before it takes another one."""
+    site, spared = life.site, (life.site.leading_host(), life.site.database_host())
+    masters = [host for host in site.machines if site.hosts.is_master(host)]
+    candidates = [host for host in masters if host not in spared]
+    host = candidates[choice % len(candidates)]
+    print(f"    {host.name} loses power", flush=True)
+    site.power_cut(host)
+    life.await_alert(f"machine {host.name}")
+    site.reboots = []
+    site.order(ROUTINE, "maintenance", "roll", "--reboot", "--yes", "--detach")
+
+    def rebooted_masters() -> list[str]:
+        return [one.name for one in masters if one.name in site.reboots]
+
+    def is_waiting() -> bool:
+        return "would lose quorum" in site.operation().get("waiting_for", "")
+
+    until("the roll waits or reboots a master", lambda: rebooted_masters() or is_waiting(), ROLL_PATIENCE_S, 0.5)
+    life.record.check(not rebooted_masters(), "roll", f"{rebooted_masters()} rebooted while {host.name} was off")
+    life.operator.attend()
+    until("the roll succeeds", lambda: site.operation()["status"] == "succeeded", ROLL_PATIENCE_S, 0.5)
 
 
 def host_lost(life: "Life", choice: int) -> None:
@@ -95,6 +122,7 @@ TARGET_DOWN = Effects("alarm (VOLUME_)?BACKUP_(FAILED|LATE|CHECK_FAILED)")
 AUTHORITY_DOWN = Effects("alarm SITE_CERTIFICATE_EXPIRING")
 EVENTS = {
     "power-cut": (power_cut, Effects(MACHINE, EVERYTHING, ALERT_S)),
+    "roll-in-outage": (roll_in_outage, Effects(MACHINE, EVERYTHING, ALERT_S)),
     "host-lost": (host_lost, Effects(NEW_HOST, EVERYTHING, ALERT_S)),
     "site-lost": (site_lost, Effects(NEW_SITE, EVERYTHING, HEARTBEAT_S + DELIVERY_S)),
     "clock-error": (clock_error, Effects("alarm CLOCK")),

@@ -39,6 +39,7 @@ class Hosts(Packaged):
     def __init__(self, layout: Layout, root: str, clock: WallClock, settings: str):
         super().__init__(layout, root, [f"h{number + 1}" for number in range(layout.agents)], settings)
         self.clock, self.images = clock, layout.where / "disks"
+        self.program: pathlib.Path | None = None  # replaces the build's own in the package
         self._saved: tuple[list[str], list[str]] | None = None
 
     def image(self, name: str) -> pathlib.Path:
@@ -96,7 +97,7 @@ class Hosts(Packaged):
                 self.add(name).boot(address_of(name))
             self._masters = [host for host in self.machines if host.name in masters]
             return
-        package(self._package)
+        package(self._package, *([str(self.program)] if self.program else []))
         busybox_image(self.layout.where)
         for name in self._names:
             self.install(name, address_of(name))

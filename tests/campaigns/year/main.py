@@ -15,9 +15,10 @@ sys.path += [str(HERE.parent / one) for one in ("sites", "patch_day")]
 import enclosed
 from backup_targets import S3
 from claims import need_root
-from cluster import TOP
+from cluster import BINARY, TOP
 from cluster_rig import VISITOR
 from images import tool
+from planted import plant
 from production import downloads
 from systemd_host import bridge
 from testbed import isolate
@@ -31,6 +32,15 @@ from year.trends import trends
 from year.wall_clock import WallClock, first_monday
 from year.year_site import NIGHT_S, Site, Webhook
 
+# The bugs of tests/mutants/program_year.c, and the rule that must catch each one.
+MUTANTS = {
+    "no-renewal": "renewal",
+    "wrong-retention": "retention",
+    "descriptor-leak": "growth",
+    "lost-alert": "alert",
+    "roll-ignores-quorum": "roll",
+}
+
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev campaign year", description=__doc__)
@@ -42,8 +52,9 @@ def parse() -> argparse.Namespace:
     listing = f"run these events instead of the calendar: {', '.join(names)}"
     parser.add_argument("--events", nargs="+", choices=names, metavar="EVENT", help=listing)
     parser.add_argument("--calendar", action="store_true", help="print the calendar, and run nothing")
+    parser.add_argument("--mutant", choices=MUTANTS, help="plant this bug, and succeed only if its rule catches it")
     options = parser.parse_args()
-    options.name = f"year_{options.profile}_{options.seed}"
+    options.name = f"year_{options.mutant or options.profile}_{options.seed}"
     options.saved = TOP / "build" / f"{options.name}-saved"
     if options.days is not None and options.days < 1:
         parser.error("--days must be at least 1")
@@ -67,6 +78,9 @@ def running(options: argparse.Namespace, record: Record, state: saved.State | No
     clock.advance_to(record.start_s + NIGHT_S + 60)
     bridge(VISITOR)
     site = Site(where, root, record, clock)
+    if options.mutant:
+        site.hosts.program = where / "conclave_mutant"
+        plant(options.mutant, pathlib.Path(BINARY).with_name("conclave_mutant"), site.hosts.program)
     site.alerts, site.storage = Webhook(record), S3(where / "s3", VISITOR)
     with (
         Authority(where, VISITOR, site.profile.site_certificate_days, clock) as site.pebble,
@@ -88,14 +102,20 @@ def running(options: argparse.Namespace, record: Record, state: saved.State | No
                 site.evidence_save()
 
 
-def live(site: Site, last_day: int) -> bool:
-    """Returns whether the run has reached the end of that day."""
+def is_violated(record: Record, rule: str | None) -> bool:
+    return any(one.rule == rule for one in record.violations)
+
+
+def live(site: Site, last_day: int, expected_rule: str | None) -> bool:
+    """Returns whether the run has reached the end of that day. A violation of the expected rule ends it early."""
     life, record = Life(site), site.record
     try:
         with life.outsiders.active():
             life.begin()
             while record.day < last_day:
                 life.next_day()
+                if is_violated(record, expected_rule):
+                    return False
     except Exception as error:
         traceback.print_exc()
         record.check(False, "completion", f"the run cannot continue: {error}")
@@ -118,8 +138,9 @@ def main() -> int:
         print(*(f"day {one.day}: {one.name}" for one in record.calendar if one.day <= last_day), sep="\n")
         return 0
     need_root("year", "hosts of its own")
+    expected_rule = MUTANTS.get(options.mutant)
     with running(options, record, state) as site:
-        if live(site, last_day) and options.days and last_day < profile.days:
+        if live(site, last_day, expected_rule) and options.days and last_day < profile.days:
             site.evidence_save()
             saved.save(site, options.saved)
             print(f"Saved after day {last_day}. Continue with --resume.")
@@ -127,6 +148,10 @@ def main() -> int:
             record.check(not one.grows, "growth", f"{one.gauge} of {one.owner}: from {one.before} to {one.after}")
         (site.where / "report").write_text(report.text(record) + "\n")
     print(f"\n{report.text(record)}\n\nThe journals, the transcript and this report are in build/{options.name}-run.")
+    if expected_rule:
+        is_caught = is_violated(record, expected_rule)
+        print(f"The rule {expected_rule} has {'caught' if is_caught else 'missed'} {options.mutant}.")
+        return 0 if is_caught else 1
     return 1 if record.violations else 0
 
 

@@ -33,10 +33,10 @@ class Profile:
     accidents: dict[str, int]  # how often each one happens
 
 
-ONCE = dict.fromkeys((*ENDINGS, "site-lost", "host-lost", "clock-error", "power-cut"), 1)
+ONCE = dict.fromkeys((*ENDINGS, "site-lost", "host-lost", "clock-error", "power-cut", "roll-in-outage"), 1)
 PROFILES = {
     "year": Profile(365, 7, 30, 90, 90, ONCE | {"target-down": 2, "clock-error": 2, "power-cut": 6}),
-    "short": Profile(28, 7, 28, 12, 12, ONCE),
+    "short": Profile(30, 7, 30, 12, 12, ONCE),
 }
 
 

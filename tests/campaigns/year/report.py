@@ -17,8 +17,7 @@ Not scaled: all that uses a monotonic clock, such as timeouts, retries, alert de
   agent_forget_ms. Hourly work ran once a day. restic, the S3 server and the containers had the real date."""
 NOT_COVERED = """\
 Not covered: a failing or full disk, replicated volumes, machine drills, accidents that overlap, an upgrade to
-  different code, and the rule that one team's work delays another's only by a bounded time.
-The rules have not been tested with planted bugs."""
+  different code, and the rule that one team's work delays another's only by a bounded time."""
 
 
 def _counted(names: Iterable[str]) -> str:
