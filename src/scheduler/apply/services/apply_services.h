@@ -85,9 +85,9 @@ struct service *service_revise(struct apply *a, uint64_t number);
 void service_phase_set(struct apply *a, struct service *service, enum service_phase phase);
 /* The update fails: the service returns to its previous version, or pauses. `task` may be 0. */
 void update_fail(struct apply *a, const struct service *service, uint64_t task, const char *why);
-/* Returns to the previous version after BUILD_NEEDLESS. */
 /* Changes the wanted version. Leaving an unfinished change to a global version also restores the count. */
 void service_version_set(const struct state *state, struct service *service, uint64_t number);
+/* Returns to the previous version after BUILD_NEEDLESS. */
 void update_cancel(struct apply *a, uint64_t number);
 
 /* If the copy is unreachable, it is lost at the end of this command, and killed when its machine returns. */
