@@ -34,7 +34,7 @@ from year.year_site import NIGHT_S, Site, Webhook
 
 # The bugs of tests/mutants/program_year.c, and the rule that must catch each one.
 MUTANTS = {
-    "no-renewal": "renewal",
+    "no-renewal": "remedy",  # The first renewal is due in the authority's outage, whose alert then never ends.
     "wrong-retention": "retention",
     "descriptor-leak": "growth",
     "lost-alert": "alert",
