@@ -246,8 +246,7 @@ class Matrix:
         (LEDGER / "starts").write_text("")
         (LEDGER / "gate").unlink(missing_ok=True)
         shutil.rmtree(self.agent.dir / "cache/images", ignore_errors=True)
-        for record in self.agent.dir.glob("meta/mounts/[0-9a-f]*"):     # Only the first use of a path writes one.
-            record.unlink()
+        shutil.rmtree(self.agent.dir / "meta/mounts", ignore_errors=True)     # Only the first use of a path writes its records.
         if scenario == "registration":
             self.register(point, victim)
         tasks = Tasks(self.cluster)
