@@ -159,8 +159,11 @@ int image_builds_run(struct service_client *c, const struct image_builds *how, s
             return err_set(&c->err, ERR_NOT_FOUND, "%s has no running build to keep; deploy it once without --no-build",
                            services[i]->name);
         bool is_built = b.build && b.build->wanted && !how->plan_only && !how->no_build;
-        if (is_built) all[wanted++] = b;
-        kept[i] = is_built ? (struct service_image){0} : b;
+        kept[i] = (struct service_image){0};
+        if (is_built)
+            all[wanted++] = b;
+        else
+            kept[i] = b;
     }
     int rc = service_images_build(c, how, all, wanted);
     for (size_t i = 0; rc == 0 && i < count; i++) {
