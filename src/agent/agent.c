@@ -413,7 +413,7 @@ static void profile_make(struct agent_process *a) {
     random_bytes(&a->profile.process, sizeof a->profile.process);
 }
 
-static int fabric_send(void *ctx, uint16_t type, const ProtobufCMessage *message) {
+static int bulk_send(void *ctx, uint16_t type, const ProtobufCMessage *message) {
     const struct agent_process *a = ctx;
     return a->uplink ? master_link_send(uplink_masters(a->uplink), LINK_BULK, type, message) : ERR_CLOSED;
 }
@@ -433,14 +433,15 @@ static size_t masters_find(void *ctx, uint32_t ret[MASTERS_MAX]) {
 }
 
 static int fabric_start(struct agent_process *a, struct err *err) {
-    struct fabric_options options = {.loop = &a->loop,
+    struct fabric_options options = {.net = a->net,
+                                     .loop = &a->loop,
                                      .dns_loop = net_loop(a->link_net),
                                      .store = &a->store,
                                      .host = tunnel_host(&a->config),
                                      .upstream = a->config.dns ? a->config.dns_listen.host : NULL,
                                      .masters = {masters_find, a},
                                      .marks = &a->scope.marks,
-                                     .send = fabric_send,
+                                     .send = bulk_send,
                                      .bridge_subnet = a->config.containers.bridge_subnet,
                                      .docker_forwarding = a->config.containers.docker_forwarding,
                                      .shim_fd = runner_shim_fd,
@@ -454,18 +455,13 @@ static int fabric_start(struct agent_process *a, struct err *err) {
     return a->fabric ? 0 : err_set(err, ERR_NOMEM, "out of memory");
 }
 
-static int images_send(void *ctx, uint16_t type, const ProtobufCMessage *message) {
-    const struct agent_process *a = ctx;
-    return master_link_send(uplink_masters(a->uplink), LINK_BULK, type, message);
-}
-
 static void images_start(struct agent_process *a) {
     const struct images_options options = {.net = a->net,
                                            .tls = a->tls,
                                            .work_fd = a->store.work_fd,
                                            .hostname = a->config.hostname,
                                            .bytes_max = a->config.containers.image_store_mb << 20,
-                                           .send = images_send,
+                                           .send = bulk_send,
                                            .ctx = a};
     a->images = images_open(&options);
     CHECK(a->images); /* a few kilobytes, at the start of the process */

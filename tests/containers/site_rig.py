@@ -122,6 +122,16 @@ class Sites(Testbed):
 
         return self.until(f"{code} for {name}", found, pause=0.3)
 
+    def proxy_process(self, agent: int = 0) -> int:
+        """Other tests run proxies too, but not with this agent's directory."""
+        work = self.agents[agent].dir.stat()
+        own = pathlib.Path(f"/run/conclave-proxies/{work.st_dev:x}-{work.st_ino:x}/mounted")
+        for process in pathlib.Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                if (process / "comm").read_text() == "traefik\n" and own.samefile(process / "root/run/conclave-proxy"):
+                    return int(process.name)
+        return 0
+
     def hosts_of_proxy(self) -> list[str]:
         return [str(agent.host) for agent in self.agents]
 

@@ -222,17 +222,6 @@ def test_a_certificate_without_its_intermediate_is_a_problem(bed):
     bed.until("the end of the problem", lambda: "problem" not in bed.site("chain.test"), pause=0.3)
 
 
-def proxy_process(bed) -> int:
-    """Other tests run proxies too, but not with this agent's directory."""
-    work = bed.agents[0].dir.stat()
-    own = pathlib.Path(f"/run/conclave-proxies/{work.st_dev:x}-{work.st_ino:x}/mounted")
-    for process in pathlib.Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):
-            if (process / "comm").read_text() == "traefik\n" and own.samefile(process / "root/run/conclave-proxy"):
-                return int(process.name)
-    return 0
-
-
 def test_a_proxy_that_crashes_on_a_full_disk_comes_back(bed):
     disk = bed.agents[0].dir
     bed.until("the reserve", lambda: any(disk.glob("**/containers/*/*/reserve")), pause=0.3)
@@ -241,10 +230,10 @@ def test_a_proxy_that_crashes_on_a_full_disk_comes_back(bed):
     with contextlib.suppress(OSError):
         (disk / "ballast").write_bytes(bytes(64 << 20))
     assert shutil.disk_usage(disk).free == 0
-    crashed = proxy_process(bed)
+    crashed = bed.proxy_process()
     assert crashed
     os.kill(crashed, signal.SIGKILL)
-    bed.until("a new process", lambda: proxy_process(bed) not in (0, crashed))
+    bed.until("a new process", lambda: bed.proxy_process() not in (0, crashed))
     bed.pebble.visit(bed.host, "shop.test", "/")
     assert "AGENT_DISK_FULL" in str(bed.get("status"))
     tool("mount", "-o", "remount,size=16G", disk)

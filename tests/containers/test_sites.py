@@ -7,8 +7,11 @@ import concurrent.futures
 import contextlib
 import http.server
 import json
+import os
 import pathlib
+import signal
 import threading
+import time
 
 import pytest
 from images import tool
@@ -128,6 +131,39 @@ def test_requests_on_open_connections_are_balanced_and_survive_an_update(bed):
     for responses in (one.result() for one in clients):
         assert {status for status, _ in responses} == {200}
         assert responses[-1][1].split()[1] == "2"
+
+
+@pytest.mark.parametrize("late", ["proxy", "agent"])
+def test_a_draining_copy_stops_only_when_a_late_machine_no_longer_routes_to_it(bed, late):
+    def stack(value: str) -> dict:
+        made = site_stack({"slow.rule": "Host(`slow.test`)"}, value=value)
+        made["services"]["web"]["x-drain"] = "500ms"
+        made["services"]["web"]["deploy"]["placement"] = {"constraints": ["node.hostname == a1"]}
+        return made
+
+    def tasks() -> set[str]:
+        return {copy["task"] for copy in bed.view("slow-web")["copies"] if copy.get("state") == "TASK_RUNNING"}
+
+    def serves(host: str, value: str) -> bool:
+        return visit(host, "slow.test")[1].split()[1:2] == [value]
+
+    near, far = bed.hosts_of_proxy()
+    bed.up("slow", stack(f"{late}-old"))
+    bed.until("the first version", lambda: serves(far, f"{late}-old"))
+    (old,) = tasks()
+    process = bed.proxy_process(1) if late == "proxy" else bed.agents[1].pid
+    os.kill(process, signal.SIGSTOP)
+    try:
+        bed.up("slow", stack(f"{late}-new"), "--detach")
+        bed.until("the switch", lambda: serves(near, f"{late}-new"))
+        end = time.monotonic() + 2  # four times the drain period
+        while time.monotonic() < end:
+            assert old in tasks()
+            assert late == "proxy" or serves(far, f"{late}-old")
+    finally:
+        os.kill(process, signal.SIGCONT)
+    bed.until("the end of the old copy", lambda: old not in tasks(), seconds=30)
+    assert serves(far, f"{late}-new")
 
 
 def test_a_tenant_cannot_read_the_volume_of_the_single_proxy(bed):

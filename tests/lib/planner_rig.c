@@ -92,6 +92,15 @@ static bool heard(void *ctx, uint32_t agent, uint64_t since_ms) {
     return linked(ctx, agent) && agent != ((const struct rig *)ctx)->dead;
 }
 
+static uint64_t route_mark(void *ctx) {
+    return state_applied_index(((const struct rig *)ctx)->w.state);
+}
+
+static bool routes_applied(void *ctx, const struct version *version, uint64_t mark) {
+    (void)version, (void)mark;
+    return !((const struct rig *)ctx)->routes_lag;
+}
+
 static uint32_t places(void *ctx, uint32_t agent) {
     const struct rig *rig = ctx;
     if (!linked(ctx, agent) || agent == rig->full) return 0;
@@ -254,6 +263,8 @@ void rig_open_with(struct rig *rig, struct made leader, uint32_t agents, struct 
                                                       .linked = linked,
                                                       .heard = heard,
                                                       .places = places,
+                                                      .route_mark = route_mark,
+                                                      .routes_applied = routes_applied,
                                                       .zone = utc,
                                                       .opens = opens,
                                                       .propose = propose});

@@ -26,6 +26,7 @@ struct rig {
     uint32_t full;                  /* an agent that has a link and can start nothing; 0: none */
     uint32_t tasks_max;             /* of every agent; 0: they do not say */
     uint64_t deaf;                  /* a task that outlasts its kill; 0: none */
+    bool routes_lag;                /* some machine has not applied the latest network views */
     bool keyless;                   /* the leader has no key for any secret */
     bool forgetful;                 /* a new planner takes over after each piece, and every command is applied twice */
     void (*watch)(struct rig *rig); /* after each command; may be NULL */

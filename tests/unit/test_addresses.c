@@ -251,8 +251,41 @@ static void a_fixed_port_that_no_agent_offers_is_a_local_one_from_level_3_on(voi
     assert_true(becomes_local("a-web", "31000:80"));
 }
 
+/* Replaces the only copy. Returns how long it ran after leaving discovery, if the routes lag for that time. */
+static uint64_t drain_duration_ms(const char *from, const char *to, uint64_t lag_ms) {
+    put("a-web", 1, from);
+    const struct slot *slot = service_slot_last(state_service_by_name(rig.w.state, "a-web"));
+    rig.routes_lag = lag_ms > 0;
+    assert_int_equal(rig_put(&rig, "a-web", 1, to), OUTCOME_OK);
+    while (!slot->old_stop_ms)
+        rig_run(&rig, RIG_TICK_MS);
+    const uint64_t left_ms = rig.now_ms;
+    while (slot->old_task) {
+        rig.routes_lag = rig.now_ms < left_ms + lag_ms;
+        rig_run(&rig, RIG_TICK_MS);
+    }
+    const uint64_t took_ms = rig.now_ms - left_ms;
+    rig.routes_lag = false;
+    gone("a-web");
+    return took_ms;
+}
+
+#define DRAINING(keys, lag_ms) drain_duration_ms(IN("a", keys), IN("a", keys ",'stop_grace_ms':9000"), (lag_ms))
+
+static void a_draining_copy_waits_for_late_routes_up_to_a_limit(void **unused) {
+    (void)unused;
+    cluster_open(2, NULL);
+    assert_in_range(DRAINING("", 0), 3000, 3200);
+    assert_in_range(DRAINING("", 1000), 3000, 3200);
+    assert_in_range(DRAINING("", 10000), 11500, 12200);
+    assert_in_range(DRAINING("", 600000), 63000, 63500);
+    assert_in_range(DRAINING(",'drain_ms':0", 10000), 0, 200);
+    assert_in_range(DRAINING(",'update':{'order':'stop-first'}", 10000), 3000, 3200); /* No other copy serves. */
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(a_draining_copy_waits_for_late_routes_up_to_a_limit, cluster_close),
         cmocka_unit_test_teardown(a_new_copy_does_not_get_the_address_of_the_last, cluster_close),
         cmocka_unit_test_teardown(a_virtual_address_lasts_as_long_as_its_stack, cluster_close),
         cmocka_unit_test_teardown(copies_wait_when_the_pool_is_used_up, cluster_close),

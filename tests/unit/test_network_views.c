@@ -138,10 +138,25 @@ static void table_check(struct machine *m) {
         assert_string_equal(m->table.lines[i], table.lines[i]);
 }
 
+/* A mark that counts as drafted lets draining copies stop, so no view may lack one of its commands. */
+static void mark_check(void) {
+    if (distributor_drafted_mark(distributor) < distributor_mark(distributor)) return;
+    struct distributor *fresh = distributor_new(w.state);
+    distributor_finish(fresh, tell_nobody);
+    for (const struct agent *a = NULL; (a = state_agent_next(w.state, a ? a->number : 0));) {
+        const struct cached_view *wanted = distributor_view_for(fresh, NETWORK_PUBLIC, a->number),
+                                 *drafted = distributor_view_for(distributor, NETWORK_PUBLIC, a->number);
+        assert_int_equal(drafted ? cached_view_digest(drafted) : 0, wanted ? cached_view_digest(wanted) : 0);
+    }
+    distributor_free(fresh);
+}
+
 static void rest_check(void) {
     static const char *const networks[] = {NETWORK_PUBLIC, "front@*", "back@*", "inner@*"};
     struct distributor *fresh = distributor_new(w.state);
+    mark_check();
     distributor_finish(distributor, tell);
+    assert_int_equal(distributor_drafted_mark(distributor), distributor_mark(distributor));
     distributor_finish(fresh, tell_nobody);
     for (const struct agent *a = NULL; (a = state_agent_next(w.state, a ? a->number : 0));) {
         for (size_t i = 0; i < sizeof networks / sizeof *networks; i++)

@@ -11,6 +11,7 @@
 #include "agent/link/restarts.h"
 #include "base/check.h"
 #include "base/log.h"
+#include "conclave/route_link.pb-c.h"
 
 #define FRAME(name) CONCLAVE__LINK__FRAME_TYPE__##name
 
@@ -123,6 +124,8 @@ static int frame_take(struct uplink *u, uint16_t type, const uint8_t *payload, s
         return u->options.fabric ? fabric_storage_take(u->options.fabric, payload, len, err) : 0;
     case FRAME(PROXY_FILE_PIECE):
         return u->options.fabric ? fabric_proxy_piece_take(u->options.fabric, payload, len, err) : 0;
+    case CONCLAVE__ROUTE_LINK__FRAME_TYPE__QUERY:
+        return u->options.fabric ? fabric_route_query_take(u->options.fabric, payload, len, err) : 0;
     case FRAME(NETWORK_KEY_ORDER):
         return u->options.fabric && !u->closing ? fabric_key_order_take(u->options.fabric, payload, len, err) : 0;
     case FRAME(CERTIFICATE_NEW):

@@ -108,6 +108,7 @@ struct attached_copy *attachment_new(struct fabric *f, struct instance *task, co
     a->copy.attachment = attachment_copy(launched->attachment);
     a->copy.all_networks = launched->all_networks;
     a->copy.is_proxy = task_gets_proxy_file(launched);
+    a->check_port = a->copy.is_proxy ? proxy_check_port(launched) : 0;
     a->copy.mappings = calloc(request.port_n + 1, sizeof *a->copy.mappings);
     CHECK(a->copy.mappings);
     a->copy.port_count = request.port_n;

@@ -273,7 +273,9 @@ static void ipv6_follow(struct fabric *f) {
 
 /* The proxy learns of a copy only when the rules that lead there are in place. */
 static void proxy_follow(struct fabric *f) {
-    if (!f->nft.running) proxy_writer_follow(&f->proxy, &f->topology);
+    if (f->nft.running) return;
+    proxy_writer_follow(&f->proxy, &f->topology);
+    if (!f->failure.code && (f->rules.loaded || topology_is_empty(&f->topology))) route_receipt_follow(f);
 }
 
 static void on_soon(uv_timer_t *timer) {
@@ -322,6 +324,7 @@ void fabric_welcome(struct fabric *f, uint32_t level) {
     if (level >= KEYS_LEVEL) encryption_report(&f->encryption);
     proxy_writer_welcome(&f->proxy);
     if (level < FABRIC_LEVEL || !f->options.host || geteuid() != 0) return;
+    route_receipt_welcome(f);
     arena_init(&arena, NETVIEW_ARENA_BYTES);
     Conclave__Networks__Holdings *holdings = topology_holdings(&f->topology, &arena);
     holdings->ingress = f->options.ingress;
@@ -344,6 +347,11 @@ int fabric_key_order_take(struct fabric *f, const uint8_t *payload, size_t len, 
 
 int fabric_storage_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err) {
     return storage_guard_take(&f->storage, payload, len, err);
+}
+
+int fabric_route_query_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err) {
+    follow_soon(f);
+    return route_receipt_query_take(f, payload, len, err);
 }
 
 int fabric_proxy_piece_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err) {
@@ -478,6 +486,7 @@ struct fabric *fabric_open(const struct fabric_options *options) {
     conntrack_shares_init(&f->conntrack, &f->options, &f->tenants);
     rules_init(&f->rules);
     proxy_writer_init(&f->proxy, &f->options);
+    route_receipt_open(f);
     encryption_init(&f->encryption, &f->options);
     gateways_init(&f->gateways, options->dns_loop, &f->topology, options->upstream, options->masters);
     standby_control_open(&f->standby, &f->options, &f->gateways);
@@ -514,6 +523,7 @@ void fabric_close(struct fabric *f) {
     f->closing = true;
     gateways_follow(&f->gateways, false);
     standby_control_close(&f->standby);
+    route_receipt_close(f);
     review_close(&f->review);
     forwarding_close(&f->forwarding);
     docker_forwarding_close(&f->docker);

@@ -13,6 +13,7 @@
  *   docker      exempts our packets from the forward policy that Docker sets
  *   ipv6        the proxy that serves public TCP ports on IPv6 addresses
  *   proxy_writer  keeps the file of the cluster's Traefik up to date, in its proxy_directory
+ *   route_receipt  tells the leader when the rules and that Traefik follow its views
  *   tenants     the tasks on the host's network, with their role_marks
  *   storage_guard  keeps them from storage servers for which their role has no grant
  *   conntrack_shares  keeps one role from filling the connection tracking table
@@ -39,9 +40,11 @@
 #define FABRIC_ALARMS_MAX 8
 
 struct fabric;
+struct net;
 
 struct fabric_options {
     uv_loop_t *loop;
+    struct net *net;                   /* on that loop; borrowed */
     uv_loop_t *dns_loop;               /* of the name servers, which only read the topology */
     const struct store *store;         /* borrowed */
     uint32_t host;                     /* where tunnels reach this machine; 0: it has no IPv4 address */
@@ -90,6 +93,7 @@ void fabric_welcome(struct fabric *f, uint32_t level);
 int fabric_update_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err);
 int fabric_key_order_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err);
 int fabric_storage_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err);
+int fabric_route_query_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err);
 int fabric_proxy_piece_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err);
 
 /* Both are for every task, also one that is on no network of a stack. */

@@ -16,6 +16,7 @@
 #include "agent/network/probes.h"
 #include "agent/network/proxy_writer.h"
 #include "agent/network/review.h"
+#include "agent/network/route_receipt.h"
 #include "agent/network/rules.h"
 #include "agent/network/standby_control.h"
 #include "agent/network/storage_guard.h"
@@ -32,6 +33,7 @@ struct attached_copy {
     struct instance *task;
     bool ruled;             /* The script that runs, or an earlier one, has its rules. */
     bool answered;          /* Its preparer has been told to go on, or why it cannot. */
+    uint16_t check_port;    /* of a copy of the proxy; 0: it has none */
     uint64_t names_version; /* of the topology, when its /etc/hosts was last right; 0: never */
 };
 
@@ -51,6 +53,7 @@ struct fabric {
     struct docker_forwarding docker;
     struct ipv6_control ipv6;
     struct proxy_writer proxy;
+    struct route_receipt receipt;
     struct nft_run nft;
     struct rules_change change;                     /* that nft is applying */
     int lock_fd, routes_fd, firewall_fd, probes_fd; /* -1 while there is no network */

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -42,7 +43,8 @@ void proxy_writer_done(struct proxy_writer *w) {
         secret_clear(&w->incoming[i]);
         w->unsaved[i] = false;
     }
-    w->written = w->unconfirmed = 0;
+    w->written = w->unconfirmed = w->version = 0;
+    w->is_behind = w->is_ambiguous = false;
 }
 
 static void report_send(struct proxy_writer *w) {
@@ -138,20 +140,44 @@ static size_t copies_find(const void *topology, uint32_t address, uint32_t ret[P
     return rules_backends(topology, address, ret);
 }
 
+/* A label may contain the same text, so the first match need not be the proxy's own router. */
+static void version_insert(struct buf *file, uint64_t version) {
+    char path[sizeof PROXY_VERSION_PATH_BLANK];
+    const size_t len = (size_t)snprintf(path, sizeof path, PROXY_VERSION_PATH_FORMAT, version);
+    uint8_t *at = file->data, *end = at + file->len;
+    while ((at = memmem(at, (size_t)(end - at), PROXY_VERSION_PATH_BLANK, len)))
+        at = mempcpy(at, path, len);
+}
+
+void proxy_writer_pin(struct proxy_writer *w, bool pins) {
+    w->is_pinned = pins;
+    if (!pins && w->is_ambiguous) w->written = 0;
+}
+
 static int file_update(struct proxy_writer *w, const struct topology *p, struct buf *file, struct err *err) {
     const struct buf *routes = &w->parts[PROXY_FILE_ROUTES];
+    w->is_behind = true;
     if (!proxy_file_expand((const char *)routes->data, routes->len, copies_find, p, file))
         return err_set(err, ERR_LIMIT, "the proxy's routes are malformed or too large");
     uint64_t digest = proxy_file_digest(file);
+    w->is_behind = digest != w->written;
     if (digest == w->written && !w->unsaved[PROXY_FILE_ROUTES] && !w->unsaved[PROXY_FILE_CERTIFICATES]) return 0;
     const uint64_t now_ms = clock_mono_ms();
     if (w->reads_end_ms > now_ms + BACKLOG_MS) return 0; /* The next tick tries again. */
     const uint64_t reads = (uint64_t)(digest != w->written) + w->unsaved[PROXY_FILE_CERTIFICATES];
     int fd = proxy_directory_open(w->options->store->work_fd, err);
     if (fd < 0) return fd;
-    int rc = files_write(w, fd, digest == w->written ? NULL : file, err);
+    /* The clock keeps a restarted agent from repeating a version. */
+    const uint64_t version = w->is_pinned ? w->version : MAX(now_ms, w->version + 1);
+    version_insert(file, version);
+    int rc = files_write(w, fd, w->is_behind ? file : NULL, err);
     (void)close(fd);
     if (rc) return rc;
+    if (w->is_behind) {
+        w->version = version;
+        w->is_ambiguous = w->is_pinned;
+    }
+    w->is_behind = false;
     w->written = digest;
     w->reads_end_ms =
         MAX(w->reads_end_ms, now_ms) + reads * (file->len + w->parts[PROXY_FILE_CERTIFICATES].len) / READ_BYTES_PER_MS;

@@ -11,7 +11,11 @@
 
 struct proxy_writer {
     struct err failure; /* of the last attempt to write the file; code 0: none */
+    bool is_behind;     /* the file lacks a change of the topology or the routes */
+    uint64_t version;   /* of the file (PROXY_VERSION_PATH_FORMAT); 0: this process has written none */
     /* private */
+    bool is_pinned;    /* further writes keep that version */
+    bool is_ambiguous; /* some have, so it no longer identifies the latest one */
     const struct fabric_options *options;
     bool active, cleared;
     bool owes_report; /* to the leader */
@@ -29,5 +33,7 @@ void proxy_writer_welcome(struct proxy_writer *w);
 int proxy_writer_take(struct proxy_writer *w, const uint8_t *payload, size_t len, struct err *err);
 /* Call it after each change of the topology, once all tasks of an earlier process have been added. */
 void proxy_writer_follow(struct proxy_writer *w, const struct topology *p);
+/* While the version is pinned, a proxy that has loaded it has the routes of that moment or later ones. */
+void proxy_writer_pin(struct proxy_writer *w, bool pins);
 
 #endif

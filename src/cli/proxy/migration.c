@@ -12,7 +12,6 @@
 #define METRICS_PREFIX     "TRAEFIK_METRICS_PROMETHEUS"
 #define HTTP_PROVIDER      "TRAEFIK_PROVIDERS_HTTP"
 #define DIRECTORY_VARIABLE "TRAEFIK_PROVIDERS_FILE_DIRECTORY"
-#define PING_ENTRY_POINT   "TRAEFIK_ENTRYPOINTS_CONCLAVE_ADDRESS"
 #define LAST_LINE          "exec traefik\n"
 
 /* Traefik has one file provider, so it gets a directory with links to the user's files and to the agent's. It does not
@@ -166,11 +165,11 @@ static bool has_entry_point_on(const Spec *spec, const char *port) {
 /* The example's port is also a common choice for metrics. */
 static void ping_enable(struct migration *m) {
     struct arena *arena = &m->e->client.arena;
-    const char *address = example_variable(m->example, PING_ENTRY_POINT);
-    if (!*address || *example_variable(m->spec, PING_ENTRY_POINT)) return;
+    const char *address = example_variable(m->example, PROXY_CHECK_VARIABLE);
+    if (!*address || *example_variable(m->spec, PROXY_CHECK_VARIABLE)) return;
     for (unsigned port = 18082; has_entry_point_on(m->spec, address); port++)
         address = text_format(arena, ":%u", port);
-    variable_set(arena, m->spec, PING_ENTRY_POINT, address);
+    variable_set(arena, m->spec, PROXY_CHECK_VARIABLE, address);
     if (!has_variable_with_prefix(m->spec, "TRAEFIK_PING")) default_add(m, "TRAEFIK_PING_MANUALROUTING");
 }
 

@@ -341,7 +341,7 @@ static bool image_is_missing(struct service_client *c, const struct service_chan
 }
 
 /* A new service may wait for a later push, unless the deployment is atomic or removes another service first. An update
- * may wait only if the deployment is also detached and removes nothing (scheduler/planner/push_wait.h). */
+ * may wait only if the deployment is also detached and removes nothing (scheduler/planner/waits/push_wait.h). */
 static int images_require(struct up *u) {
     bool updates_wait = u->waiting.detach && !u->orphans.after.count && !u->plain.count;
     for (const struct service_change *change = u->changes; change < u->changes + u->count; change++) {

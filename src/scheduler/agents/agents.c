@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "conclave/restart_link.pb-c.h"
+#include "conclave/route_link.pb-c.h"
 #include "net/link_channel.h"
 #include "scheduler/agents/batch_task.h"
 #include "scheduler/agents/hello.h"
@@ -272,6 +273,8 @@ static void on_frame(void *ctx, struct link *link, uint16_t type, const uint8_t 
         agents_key_take(a, l, payload, len, &arena);
     else if (type == FRAME(PROXY_FILE_HELD) && ours)
         link_proxy_file_take(&l->networks.proxy, payload, len, &arena);
+    else if (type == CONCLAVE__ROUTE_LINK__FRAME_TYPE__RECEIPT && ours)
+        link_route_receipt_take(&l->networks.receipts, payload, len, &arena);
     else if (type == FRAME(LEASES_WANTED) && ours)
         agents_leases_take(a, l, payload, len);
     else if (type == CONCLAVE__RESTART_LINK__FRAME_TYPE__REQUEST && ours)

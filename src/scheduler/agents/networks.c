@@ -69,9 +69,10 @@ void agents_networks_reset(struct agent_link *l) {
     n->reported = false;
     n->key = (struct link_key){0};
     n->proxy = (struct link_proxy_file){0};
+    n->receipts = (struct link_route_receipts){0};
 }
 
-static void review_plan(struct agents *a, struct agent_link *l) {
+void agents_networks_review(struct agents *a, struct agent_link *l) {
     if (queue_empty(&l->networks.in_review)) queue_push(&a->networks.reviews, &l->networks.in_review);
 }
 
@@ -138,7 +139,7 @@ void agents_networks_take(struct agents *a, struct agent_link *l, const uint8_t 
     l->networks.host = holdings->host;
     l->networks.ingress = holdings->ingress;
     if (holdings->n_held || state_has_networks(a->lead->state) || state_tunnels_replicas(a->lead->state))
-        review_plan(a, l);
+        agents_networks_review(a, l);
     agents_networks_serve(a, l);
 }
 
@@ -174,7 +175,7 @@ static bool view_offer(struct agents *a, struct agent_link *l, const char *netwo
 static void on_tell(void *ctx, const char *network, uint32_t agent) {
     struct agents *a = ctx;
     struct agent_link *l = agents_link_of(a, agent);
-    if (l && l->link && l->networks.reported && !view_offer(a, l, network)) review_plan(a, l);
+    if (l && l->link && l->networks.reported && !view_offer(a, l, network)) agents_networks_review(a, l);
 }
 
 static bool copy_review(struct agents *a, struct agent_link *l, const struct task *task) {
@@ -200,6 +201,7 @@ static bool link_review(struct agents *a, struct agent_link *l) {
     for (const struct task *task = agent_task_first(agent); done && task; task = agent_task_after(agent, task))
         done = copy_review(a, l, task);
     a->networks.budget -= SEND_UNITS + (int64_t)agent->task_count;
+    if (done) agents_route_query_send(a, l);
     return done;
 }
 
@@ -220,7 +222,7 @@ bool agents_networks_turn(struct agents *a) {
     while (n->budget > 0 && distributor_complete(n->distributor) && !queue_empty(&n->reviews)) {
         struct agent_link *l = QUEUE_ENTRY(n->reviews.next, struct agent_link, networks.in_review);
         queue_remove(&l->networks.in_review);
-        if (!link_review(a, l)) review_plan(a, l);
+        if (!link_review(a, l)) agents_networks_review(a, l);
     }
     if (n->reviews_first) distributor_work(n->distributor, &n->budget, on_tell, a);
     n->worked_ms = clock_mono_ms();

@@ -66,6 +66,7 @@
 #include "scheduler/agents/machine_probes.h"
 #include "scheduler/agents/standbys.h"
 #include "scheduler/agents/proxy_frames.h"
+#include "scheduler/agents/route_receipts.h"
 #include "scheduler/agents/storage_list.h"
 #include "scheduler/planner/mount_groups.h"
 #include "scheduler/node/members.h"
@@ -196,6 +197,7 @@ struct link_networks { /* of networks.c, for one Welcome */
     uint32_t host;
     struct link_key key;
     struct link_proxy_file proxy;
+    struct link_route_receipts receipts;
     bool proposing;         /* an AgentNetwork is under way */
     struct queue held;      /* struct held_view: what it has once it has read all that was sent */
     struct map index;       /* of the same, by name */
@@ -640,6 +642,8 @@ void agents_networks_take(struct agents *a, struct agent_link *l, const uint8_t 
                           struct arena *arena);
 /* Forgets what the link's agent holds. */
 void agents_networks_reset(struct agent_link *l);
+/* Has all views of the agent brought up to date soon. */
+void agents_networks_review(struct agents *a, struct agent_link *l);
 /* Proposes an AgentNetwork if the agent's blocks lack its address, or if it is to begin or stop publishing. */
 void agents_networks_serve(struct agents *a, struct agent_link *l);
 /* These three are in network_keys.c. The second orders a new key if the agent's is of another generation. */

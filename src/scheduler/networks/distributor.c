@@ -17,6 +17,7 @@ struct cached_view {
     struct number_set agents, former; /* that are to hold this view, and that were to hold the one before */
     size_t told;                      /* of both lists together */
     uint64_t before;                  /* digest of the view before */
+    uint64_t stale_mark, draft_mark;  /* of the first command that the draft lacks, and that only the draft has */
     struct buf change, whole;         /* frames; the second is made when it is first needed */
     bool initial;                     /* it existed when the distributor began, and has no view yet */
     char name[];
@@ -29,6 +30,7 @@ struct distributor {
     struct cached_view *public;
     bool indexing; /* the services behind `indexed` have still to be looked at */
     uint64_t indexed;
+    uint64_t mark;
     size_t initial; /* cached views */
     struct network_settings settings;
     uint64_t config_index;
@@ -88,7 +90,9 @@ static void cached_free(struct distributor *distributor, struct cached_view *cac
 /* ---- what is stale ---- */
 
 static void cached_mark(struct distributor *distributor, struct cached_view *cached) {
-    if (cached && queue_empty(&cached->in_stale)) queue_push(&distributor->stale, &cached->in_stale);
+    if (!cached || !queue_empty(&cached->in_stale)) return;
+    cached->stale_mark = distributor->mark;
+    queue_push(&distributor->stale, &cached->in_stale);
 }
 
 static void network_mark(struct distributor *distributor, const char *name, const struct service *service, bool joins) {
@@ -160,6 +164,7 @@ static void config_follow(struct distributor *distributor) {
 }
 
 void distributor_follow(struct distributor *distributor, const struct effects *effects) {
+    distributor->mark++;
     if (!state_has_networks(distributor->state) && !state_tunnels_replicas(distributor->state) &&
         queue_empty(&distributor->all))
         return;
@@ -201,6 +206,7 @@ bool distributor_gather(struct distributor *distributor) {
         if (!queue_empty(&cached->in_work)) continue;
         queue_remove(q);
         queue_push(&distributor->work, &cached->in_work);
+        cached->draft_mark = cached->stale_mark;
         cached->draft = draft_new(distributor->state, cached->name, &cached->candidates);
         any = true;
     }
@@ -286,6 +292,27 @@ bool distributor_complete(const struct distributor *distributor) {
     return !distributor->indexing && distributor->initial == 0;
 }
 
+uint64_t distributor_mark(const struct distributor *distributor) {
+    return distributor->mark;
+}
+
+uint64_t distributor_drafted_mark(const struct distributor *distributor) {
+    uint64_t missing = distributor->mark + 1;
+    if (!distributor_complete(distributor)) return 0;
+    if (!queue_empty(&distributor->stale))
+        missing = QUEUE_ENTRY(distributor->stale.next, struct cached_view, in_stale)->stale_mark;
+    for (const struct queue *q = distributor->work.next; q != &distributor->work; q = q->next) {
+        const struct cached_view *cached = QUEUE_ENTRY(q, struct cached_view, in_work);
+        if (cached->draft && cached->draft_mark < missing) missing = cached->draft_mark;
+    }
+    return missing - 1;
+}
+
+const struct number_set *distributor_agents(const struct distributor *distributor, const char *network) {
+    const struct cached_view *cached = cached_find(distributor, network);
+    return cached ? &cached->agents : NULL;
+}
+
 bool distributor_has_public(const struct distributor *distributor) {
     return distributor->public && distributor->public->candidates.count > 0;
 }
@@ -348,6 +375,7 @@ struct distributor *distributor_new(const struct state *state) {
     struct distributor *distributor = calloc(1, sizeof *distributor);
     CHECK(distributor);
     distributor->state = state;
+    distributor->mark = 1;
     distributor->indexing = state_has_networks(state) || state_tunnels_replicas(state);
     queue_init(&distributor->all);
     queue_init(&distributor->stale);

@@ -30,6 +30,12 @@ void distributor_work(struct distributor *distributor, int64_t *budget,
 
 /* Whether every network that existed at the start has its view. */
 bool distributor_complete(const struct distributor *distributor);
+/* Returns a number that grows with each command, and is never 0. */
+uint64_t distributor_mark(const struct distributor *distributor);
+/* Returns the latest mark whose commands all views include, or 0. */
+uint64_t distributor_drafted_mark(const struct distributor *distributor);
+/* Returns the agents that are to hold the network, or NULL. It is valid until the next distributor_work. */
+const struct number_set *distributor_agents(const struct distributor *distributor, const char *network);
 /* Whether any service is public, so that machines are to publish. */
 bool distributor_has_public(const struct distributor *distributor);
 /* Returns the name of a network whose view fits no frame, or NULL. */

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "scheduler/agents/route_receipts.h"
 #include "scheduler/agents/agent_condition.h"
 #include "scheduler/node/keyring.h"
 #include "scheduler/node/turn.h"
@@ -86,6 +87,14 @@ static uint32_t view_places(void *ctx, uint32_t agent) {
 
 static bool view_relieves(void *ctx, const struct task *copy) {
     return view_linked(ctx, copy->agent) && agents_relieved_by(((struct planning *)ctx)->agents, copy->agent, copy->id);
+}
+
+static uint64_t view_route_mark(void *ctx) {
+    return agents_route_mark(((const struct planning *)ctx)->agents);
+}
+
+static bool view_routes_applied(void *ctx, const struct version *version, uint64_t mark) {
+    return agents_routes_applied(((struct planning *)ctx)->agents, version, mark);
 }
 
 static bool view_opens(void *ctx, const struct version *version) {
@@ -186,6 +195,8 @@ int planning_new(struct leader *lead, uv_loop_t *loop, struct agents *agents, st
                                                     .places = view_places,
                                                     .space = agents_free_space(agents),
                                                     .relieves = view_relieves,
+                                                    .route_mark = view_route_mark,
+                                                    .routes_applied = view_routes_applied,
                                                     .zone = view_zone,
                                                     .opens = view_opens,
                                                     .propose = view_propose});

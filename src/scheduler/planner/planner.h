@@ -10,7 +10,8 @@
  *   reminders.c    when a service or a slot is visited next
  *   wants.c        slots that wait for a machine: their demands in the pool, and their launches
  *   surplus.c      copies that were scaled away, and serve until the remaining ones do
- *   push_wait.c    deployments that arrive before their pushed image
+ *   waits/drain_wait.c  draining copies to which some machine still routes
+ *   waits/push_wait.c   deployments that arrive before their pushed image
  *   pull_first.c   images that are pulled before a running copy is stopped
  *   standby_images.c  images on the machines that would take over a copy
  *   sequence.c     the order of a stack at a cold start, and when it ends
@@ -60,6 +61,8 @@ struct planner_view {
     uint32_t (*places)(void *ctx, uint32_t agent);               /* as in struct pool_view */
     struct free_space space;                                     /* of the machines' disks */
     bool (*relieves)(void *ctx, const struct task *copy);        /* agents_relieved_by; may be NULL */
+    uint64_t (*route_mark)(void *ctx);                           /* agents_route_mark; NULL with the next one */
+    bool (*routes_applied)(void *ctx, const struct version *version, uint64_t mark); /* agents_routes_applied */
     bool (*zone)(void *ctx, const char *name, const struct zone **ret);
     bool (*opens)(void *ctx, const struct version *version); /* the leader has the keys of its secrets */
     /* Returns 0 if the command is under way. It is applied, and planner_settle follows, when planner_run or pool_run

@@ -6,6 +6,7 @@
 #include "base/bits.h"
 #include "base/ranking.h"
 #include "base/slab.h"
+#include "scheduler/planner/waits/drain_wait.h"
 #include "scheduler/planner/groups.h"
 #include "scheduler/planner/planner.h"
 #include "scheduler/planner/precedence.h"
@@ -40,7 +41,8 @@ struct slot_note {
     struct want *want;
     uint64_t waiting_ms; /* since when its new copy has waited for a machine; 0: it does not */
     struct stranded stranded;
-    uint32_t displaced_to; /* the agent that was planned for the successor of its displaced copy; 0: none */
+    struct drain_wait drains[2]; /* of its copy, and of its old one */
+    uint32_t displaced_to;       /* the agent that was planned for the successor of its displaced copy; 0: none */
 };
 
 struct surplus { /* of one revision of a service; all zeros before the first check */

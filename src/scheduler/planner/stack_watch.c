@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "scheduler/planner/placement.h"
+#include "scheduler/planner/waits/drain_wait.h"
 #include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/services/order.h"
 #include "scheduler/state/services/port_report.h"
@@ -187,8 +188,9 @@ static void member_review(struct review *r, const struct version *version) {
         job_review(r, s, wanted);
     } else if (!copies_review(r, s, wanted) || s->phase != SERVICE_STEADY) {
         /* The pull and the start of a rolling update have deadlines of their own, which give a better reason. */
+        const uint64_t drain_wait_ms = wanted->parsed->n_networks && s->phase != SERVICE_STEADY ? DRAIN_WAIT_MS : 0;
         uint64_t pauses_ms = deployment_settle_ms_max(rollout->monitor_ms) + rollout->delay_ms +
-                             version_drain_ms(r->state, wanted) + wanted->policy.stop_grace_ms;
+                             version_drain_ms(r->state, wanted) + drain_wait_ms + wanted->policy.stop_grace_ms;
         await(r, s, (s->phase == SERVICE_STEADY ? 1 : 3) * rollout->deadline_ms + pauses_ms);
     }
 }

@@ -4,10 +4,10 @@
 #include "base/check.h"
 #include "scheduler/planner/job_clock.h"
 #include "scheduler/planner/placement.h"
-#include "scheduler/planner/port_wait.h"
+#include "scheduler/planner/waits/port_wait.h"
 #include "scheduler/planner/global.h"
 #include "scheduler/planner/private.h"
-#include "scheduler/planner/push_wait.h"
+#include "scheduler/planner/waits/push_wait.h"
 #include "scheduler/planner/relief.h"
 #include "scheduler/planner/room_handover.h"
 #include "scheduler/planner/weight.h"
@@ -43,6 +43,7 @@ struct visit {
     uint64_t probed;    /* the version and the window for which has_nowhere_to_go has asked the pool, and its answer */
     uint64_t probed_ms;
     bool has_place, awaits_push;
+    struct route_check routes;
     struct bits stepping;       /* slots that are looked at again when the steps are applied */
     Conclave__Log__Step *steps; /* space for SERVICE_STEP_SLOTS */
 };
@@ -265,6 +266,9 @@ static bool may_begin_more(const struct visit *v) {
 /* Returns the step that is to be proposed for the slot; STEP_launch if it waits in the pool. */
 static enum step slot_plan(struct visit *v, const struct slot *slot) {
     enum step due = slot_step(v->state, slot, v->planner->now.cluster_ms);
+    const enum drain_verdict drain = drain_wait_judge(v->planner, slot, &v->routes);
+    v->polls |= drain != DRAIN_FREE;
+    if (due == STEP_kill && drain == DRAIN_DELAYS) return STEP_none;
     if (due != STEP_retire && slot_is_held(v->state, slot)) return due;
     if (due == STEP_launch && slot_is_withheld(v->state, slot)) return STEP_none;
     if (due == STEP_none && slot_may_switch(v->state, slot)) return early_switch_step(v->state, slot);

@@ -130,7 +130,7 @@ static void copy_say(const struct view *view, const struct task *task, const str
     const struct home home = placement_home(state, slot);
     bool old = task->number == slot->old_task;
     if (old ? slot->old_stop_ms : slot->stop_ms)
-        SAY("was removed from service discovery and will stop after its x-drain period");
+        SAY("was removed from service discovery and will stop after its x-drain period, once no machine routes to it");
     else if (service->job)
         SAY("belongs to job %s and will run to completion; use --within to set a deadline", service->name);
     else if (!slot_wanted(service, slot))

@@ -27,6 +27,12 @@
 #define TWIN_ID_FORMAT "%016" PRIx64
 #define TWIN_DOMAIN    ".conclave-check.invalid"
 
+/* The proxy's health check has a second path, in which the agent replaces the zeros with a version of the file. The
+ * proxy responds to that path with 404 until it has loaded that version. */
+#define PROXY_CHECK_VARIABLE      "TRAEFIK_ENTRYPOINTS_CONCLAVE_ADDRESS"
+#define PROXY_VERSION_PATH_FORMAT "/conclave-routes/%016" PRIx64
+#define PROXY_VERSION_PATH_BLANK  "/conclave-routes/0000000000000000"
+
 #define PROXY_FILE_MOUNT      "/run/conclave-proxy" /* in the container */
 #define PROXY_FILE_MARK       '\001'
 #define PROXY_FILE_BYTES_MAX  (256u << 20)

@@ -13,8 +13,10 @@
 #include "../../mutants/mutant.h"
 #include "agent/network/topology.h"
 #include "base/check.h"
+#include "conclave/route_link.pb-c.h"
 #include "copies.h"
 #include "scheduler/networks/distributor.h"
+#include "wire/protobuf.h"
 
 #define RECENT  32 /* launches; fewer than a block has */
 #define REST_MS 120000u
@@ -64,9 +66,26 @@ int fabric_proxy_piece_take(struct fabric *f, const uint8_t *payload, size_t len
     return err_set(err, ERR_INVALID, "no simulated service has the key x-proxy");
 }
 
+static void receipt_send(struct fabric *f, uint64_t mark) {
+    Conclave__RouteLink__Mark receipt = CONCLAVE__ROUTE_LINK__MARK__INIT;
+    receipt.mark = mark;
+    (void)f->options.send(f->options.ctx, CONCLAVE__ROUTE_LINK__FRAME_TYPE__RECEIPT, &receipt.base);
+}
+
+int fabric_route_query_take(struct fabric *f, const uint8_t *payload, size_t len, struct err *err) {
+    struct arena arena;
+    arena_init(&arena, NETVIEW_ARENA_BYTES);
+    const Conclave__RouteLink__Mark *query =
+        protobuf_load(&conclave__route_link__mark__descriptor, payload, len, &arena);
+    if (query) receipt_send(f, query->mark);
+    arena_done(&arena);
+    return query ? 0 : err_set(err, ERR_PARSE, "invalid route query");
+}
+
 void fabric_welcome(struct fabric *f, uint32_t level) {
     struct arena arena;
     if (level >= ENCRYPTION_LEVEL) key_report(f);
+    if (level >= NETWORKS_LEVEL) receipt_send(f, 0);
     arena_init(&arena, NETVIEW_ARENA_BYTES);
     if (level >= NETWORKS_LEVEL)
         (void)f->options.send(f->options.ctx, CONCLAVE__LINK__FRAME_TYPE__NETWORKS_HELD,

@@ -268,7 +268,7 @@ static void own_objects_add(struct settings *s) {
         {"http" STEP "serversTransports" STEP TRANSPORT STEP "forwardingTimeouts" STEP "idleConnTimeout", "200ms"},
         {"http" STEP "serversTransports" STEP TRANSPORT STEP "maxIdleConnsPerHost", "200"},
         {"http" STEP "routers" STEP READY STEP "entryPoints" STEP "[0]", "conclave"},
-        {"http" STEP "routers" STEP READY STEP "rule", "Path(`/ping`)"},
+        {"http" STEP "routers" STEP READY STEP "rule", "Path(`/ping`) || Path(`" PROXY_VERSION_PATH_BLANK "`)"},
         {"http" STEP "routers" STEP READY STEP "service", "ping@internal"}};
     for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
         path_add(s, settings[i][0], settings[i][1], NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/reader/services/pull_reasons.h"
 
-#include "scheduler/planner/push_wait.h"
+#include "scheduler/planner/waits/push_wait.h"
 
 bool prepull_say(const struct view *view, const struct service *service, enum prepull_state state, struct buf *ret) {
     size_t count;

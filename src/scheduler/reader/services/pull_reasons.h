@@ -11,7 +11,7 @@ bool prepull_say(const struct view *view, const struct service *service, enum pr
 bool prepull_blocks(const struct view *view, const struct service *service);
 /* Writes the member `prepulls` of a service's row. */
 void prepulls_write(struct json_writer *w, const struct view *view, const struct service *service);
-/* Appends the reason and returns true if the service has been waiting for an image push (planner/push_wait.h). */
+/* Appends the reason and returns true if the service has been waiting for an image push (planner/waits/push_wait.h). */
 bool late_push_say(const struct view *view, const struct service *service, struct buf *ret);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Dependencies with the condition service_healthy on a service that has no health check. Such a service is healthy as
- * soon as it runs, so the leader also lets a new version wait briefly for an exposed port (planner/port_wait.h). Pure.
+ * soon as it runs, so the leader lets a new version wait briefly for an exposed port (planner/waits/port_wait.h). Pure.
  * Only the leader's policy and readers use this, and apply does not. */
 #ifndef CONCLAVE_SCHEDULER_STATE_SERVICES_UNCHECKED_H
 #define CONCLAVE_SCHEDULER_STATE_SERVICES_UNCHECKED_H

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "scheduler/planner/push_wait.h"
+#include "scheduler/planner/waits/push_wait.h"
 
 #include "scheduler/state/images.h"
 #include "scheduler/state/services/builds.h"

@@ -4,8 +4,8 @@
  * The leader then delays the new version's copies, because their failed pulls would fail the update. A stack deployment
  * that is not atomic waits up to its update deadline: `up` has already rejected the updates that must not wait. Any
  * other update waits only PUSH_GRACE_MS, so that a mistyped tag still fails quickly. */
-#ifndef CONCLAVE_SCHEDULER_PLANNER_PUSH_WAIT_H
-#define CONCLAVE_SCHEDULER_PLANNER_PUSH_WAIT_H
+#ifndef CONCLAVE_SCHEDULER_PLANNER_WAITS_PUSH_WAIT_H
+#define CONCLAVE_SCHEDULER_PLANNER_WAITS_PUSH_WAIT_H
 
 #include "scheduler/state/services/service_steps.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "scheduler/planner/port_wait.h"
+#include "scheduler/planner/waits/port_wait.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Delays STEP_clear while a dependency without a health check opens its port (state/services/unchecked.h). A version
  * is cleared only once, so restarts and failovers never wait for a port. Pure. */
-#ifndef CONCLAVE_SCHEDULER_PLANNER_PORT_WAIT_H
-#define CONCLAVE_SCHEDULER_PLANNER_PORT_WAIT_H
+#ifndef CONCLAVE_SCHEDULER_PLANNER_WAITS_PORT_WAIT_H
+#define CONCLAVE_SCHEDULER_PLANNER_WAITS_PORT_WAIT_H
 
 #include "scheduler/planner/private.h"
 
