@@ -175,6 +175,20 @@ static void overlapping_in_time_is_not_a_common_cause(void **unused) {
     assert_int_equal(incident_of(BEGIN(INCIDENT_ALARM, .name = "AGENTS_SILENT")), second);
 }
 
+/* A roll mutes the alarm while it holds a host, so the alarm can begin again long after the machine has failed. */
+static void an_absent_machine_explains_silent_agents_for_as_long_as_it_is_absent(void **unused) {
+    (void)unused;
+    uint64_t id = MACHINE("host1");
+    pass(600000);
+    uint64_t alarm = BEGIN(INCIDENT_ALARM, .name = "AGENTS_SILENT");
+    assert_int_equal(incident_of(alarm), id);
+    assert_int_not_equal(incident_of(BEGIN(INCIDENT_ALARM, .name = "AGENTS_BRAKE")), id);
+    end(alarm);
+    end(id);
+    pass(600000);
+    assert_int_not_equal(incident_of(BEGIN(INCIDENT_ALARM, .name = "AGENTS_SILENT")), id);
+}
+
 static uint64_t quorum_lost(uint64_t ms) {
     const struct incident_facts facts = {INCIDENT_QUORUM, .cause = "masters-unavailable", .text = "No quorum"};
     Conclave__Log__IncidentEntry row = incident_row(&facts, ms);
@@ -397,6 +411,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(fifty_thousand_failed_agents_cause_two_commands, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_full_class_drops_only_its_own_ended_entries, set_up, tear_down),
         cmocka_unit_test_setup_teardown(overlapping_in_time_is_not_a_common_cause, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_absent_machine_explains_silent_agents_for_as_long_as_it_is_absent, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(quorum_losses_are_one_incident_only_without_a_recovery_between_them, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_crash_does_not_continue_the_entry_of_a_planned_stop, set_up, tear_down),

@@ -49,6 +49,7 @@ enum link {
     LINK_NONE,
     LINK_SAME_HOST, /* only a fault of the machine or master that the entry names explains it */
     LINK_ANY_AGENT,
+    LINK_ABSENT_AGENT, /* it only restates that an agent is absent, however long ago that began */
     LINK_ANY_MASTER,
     LINK_ANY_FAULT,
 };
@@ -56,7 +57,7 @@ enum link {
 static enum link alarm_link(const char *code) {
     const unsigned traits = alarm_kind_of(code)->traits;
     if (traits & TRAIT_HOST_SYMPTOM) return LINK_SAME_HOST;
-    if (traits & TRAIT_AGENT_SYMPTOM) return LINK_ANY_AGENT;
+    if (traits & TRAIT_AGENT_SYMPTOM) return traits & TRAIT_ANY_ABSENCE ? LINK_ABSENT_AGENT : LINK_ANY_AGENT;
     if (traits & TRAIT_MASTER_SYMPTOM) return LINK_ANY_MASTER;
     return traits & TRAIT_ANY_SYMPTOM ? LINK_ANY_FAULT : LINK_NONE;
 }
@@ -116,6 +117,7 @@ static bool fault_explains(const struct incident_entry *fault, const struct inci
     if (link == LINK_SAME_HOST && is_start_of_shutdown(e, fault)) return true;
     if (!begins_during(e, fault, e->kind == INCIDENT_ELECTION ? 0 : AFTERMATH_MS)) return false;
     bool soon = distance_ms(e, fault) <= SOON_MS, of_agent = fault->kind <= INCIDENT_MACHINES;
+    if (link == LINK_ABSENT_AGENT) return of_agent;
     if (link != LINK_SAME_HOST) return soon && (link == LINK_ANY_FAULT || of_agent == (link == LINK_ANY_AGENT));
     if (e->kind == INCIDENT_ELECTION && fault->kind == INCIDENT_QUORUM) return e->ended_wall_ms >= fault->begun_wall_ms;
     if (e->master) return e->master == fault->master;
