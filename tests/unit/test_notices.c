@@ -209,6 +209,17 @@ static void only_a_change_that_lasts_is_told(void **unused) {
                                       {0}});
 }
 
+/* Otherwise it would fire before the history has it, and could not be grouped with its cause. */
+static void the_delay_of_a_muted_alarm_begins_when_the_muting_ends(void **unused) {
+    (void)unused;
+    problem_append(&lead.problems, &(struct problem){"alarm", "AGENTS_SILENT", "", "text", .delay_ms = PROBLEM_NEVER});
+    assert_string_equal(run(60), "");
+    buf_clear(&lead.problems);
+    see("alarm", "AGENTS_SILENT", SEVERITY_NONE, "");
+    assert_string_equal(run(10), "");
+    assert_string_equal(run(1), "+AGENTS_SILENT");
+}
+
 static void each_new_or_worse_problem_is_told_once(void **unused) {
     (void)unused;
     phases_run((const struct phase[]){{SEVERITY_WARNING, 30, "a", "+web"},
@@ -289,6 +300,7 @@ int main(void) {
         HOOKED(the_queue_goes_with_the_webhook),
         HOOKED(texts_stay_text_and_the_longest_fit),
         HOOKED(only_a_change_that_lasts_is_told),
+        HOOKED(the_delay_of_a_muted_alarm_begins_when_the_muting_ends),
         HOOKED(each_new_or_worse_problem_is_told_once),
         HOOKED(floods_leave_room_for_other_groups),
         HOOKED(a_message_that_always_fails_is_passed_and_dropped),

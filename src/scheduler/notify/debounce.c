@@ -13,6 +13,7 @@ struct sighting { /* of a problem, of a subject, or of a notice whose problem is
     uint64_t key;
     uint64_t since_ms;
     bool seen, summarized;
+    bool muted;             /* so its delay has not begun */
     bool unreported;        /* the subject has a problem without a notice */
     enum severity severity; /* of the subject */
     unsigned notices;       /* open ones */
@@ -41,7 +42,7 @@ static struct sighting *sighting_find(const struct sightings *all, uint64_t key)
     return position ? &all->items[position - 1] : NULL;
 }
 
-/* A sighting keeps its age if the last look has set `seen`. */
+/* A sighting keeps its age if the last look has set `seen`, and not `muted`. */
 static struct sighting *sighting_of(const struct comparison *c, uint64_t key) {
     struct sighting *s = sighting_find(c->next, key);
     if (s) return s;
@@ -49,7 +50,7 @@ static struct sighting *sighting_of(const struct comparison *c, uint64_t key) {
     CHECK(c->next->items);
     s = &c->next->items[c->next->count++];
     *s = (struct sighting){.key = key, .since_ms = c->now_ms};
-    if (before && before->seen) {
+    if (before && before->seen && !before->muted) {
         s->since_ms = before->since_ms;
         s->summarized = before->summarized;
     }
@@ -64,6 +65,7 @@ static void problem_compare(const struct comparison *c, const struct problem *p,
     if (own->seen) return;
     own->seen = true;
     subject->severity = p->severity;
+    own->muted = own == subject && p->delay_ms == PROBLEM_NEVER;
     if (p->delay_ms == PROBLEM_NEVER) return;
     subject->seen = true;
     if (own->notices) return;
