@@ -8,8 +8,6 @@ import itertools
 import pathlib
 import re
 import shutil
-import signal
-import subprocess
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
@@ -75,30 +73,22 @@ class UpkeepSite(Testbed):
         super().stop()
 
     def _boot_rebooted_hosts(self) -> None:
-        """A reboot ends the first process of a PID namespace with SIGHUP. Hosts die with the thread that boots them."""
-        handled = set()
+        """Hosts die with the thread that boots them."""
         while not self._stopping.wait(0.1):
             self.most_hosts_off = max(self.most_hosts_off, sum(not host.is_on() for host in self.machines))
             for host in self.machines:
                 with self._power:
-                    if host.process.poll() in (-signal.SIGHUP, 128 + signal.SIGHUP) and host.pid not in handled:
-                        handled.add(host.pid)
-                        self._unplug(host)
+                    if host.take_reboot():
+                        host.unplug()
                         self.reboots.append(host.name)
                         if host.name not in self.stays_off:
                             host.boot(host.address)
-
-    @staticmethod
-    def _unplug(host: PackagedHost) -> None:
-        subprocess.run(["ip", "link", "delete", f"port{host.pid}"], check=False, capture_output=True)
 
     def cut_power(self, host: PackagedHost) -> None:
         """This also works for a host that is rebooting."""
         with self._power:
             self.stays_off.add(host.name)
-            self._unplug(host)
-            with contextlib.suppress(ProcessLookupError):
-                host.power_cut()
+            host.unplug()
 
     def restore_power(self, host: PackagedHost) -> None:
         with self._power:

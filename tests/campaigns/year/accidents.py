@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 import postgres
 from pebble import ACME_PORT
 from testbed import until
-from testbed.packaged import PackagedHost
 
+from year.hosts import Host
 from year.record import DATABASE
 from year.routine import ROUTINE
 from year.rules import Effects
@@ -23,7 +23,7 @@ ROLL_PATIENCE_S = 600
 CLOCK_ERRORS_S = 600, -600, 5 * 3600, -5 * 3600, 3 * DAY_S
 
 
-def _victim(site: Site, choice: int) -> PackagedHost:
+def _victim(site: Site, choice: int) -> Host:
     """The hosts of the database and of the leader are hit more often than the others."""
     hosts = [site.database_host(), site.leading_host(), site.machines[choice // 3 % len(site.machines)]]
     return hosts[choice % 3]
@@ -60,11 +60,28 @@ def roll_in_outage(life: "Life", choice: int) -> None:
     until("the roll succeeds", lambda: site.operation()["status"] == "succeeded", ROLL_PATIENCE_S, 0.5)
 
 
+def machine_drill(life: "Life", choice: int) -> None:
+    """A drill is rejected for the host of a local volume, because its service would be down throughout."""
+    site = life.site
+    candidates = [host for host in site.machines if site.profile.is_replicated or host is not site.database_host()]
+    site.order(ROUTINE, "drill", "machine", candidates[choice % len(candidates)].name, "--yes")
+
+
 def host_lost(life: "Life", choice: int) -> None:
     site, host = life.site, _victim(life.site, choice)
     print(f"    {host.name} is destroyed", flush=True)
     site.evidence_save()
     site.cut_power(host)
+    site.destroyed[host.name] = site.clock.now()
+    life.await_alert(f"machine {host.name}")
+
+
+def disk_failed(life: "Life", choice: int) -> None:
+    """The host keeps running, but its only disk returns errors from now on."""
+    site, host = life.site, _victim(life.site, choice)
+    print(f"    the disk of {host.name} fails", flush=True)
+    site.evidence_save()
+    host.fail_disk()
     site.destroyed[host.name] = site.clock.now()
     life.await_alert(f"machine {host.name}")
 
@@ -123,7 +140,9 @@ AUTHORITY_DOWN = Effects("alarm SITE_CERTIFICATE_EXPIRING")
 EVENTS = {
     "power-cut": (power_cut, Effects(MACHINE, EVERYTHING, ALERT_S)),
     "roll-in-outage": (roll_in_outage, Effects(MACHINE, EVERYTHING, ALERT_S)),
+    "machine-drill": (machine_drill, Effects(MACHINE, EVERYTHING)),
     "host-lost": (host_lost, Effects(NEW_HOST, EVERYTHING, ALERT_S)),
+    "disk-failed": (disk_failed, Effects(NEW_HOST, EVERYTHING, ALERT_S)),
     "site-lost": (site_lost, Effects(NEW_SITE, EVERYTHING, HEARTBEAT_S + DELIVERY_S)),
     "clock-error": (clock_error, Effects("alarm CLOCK")),
     "target-down": (_outage_changes, TARGET_DOWN),

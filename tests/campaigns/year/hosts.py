@@ -13,13 +13,15 @@ from systemd_host import package
 from testbed.backend import Layout
 from testbed.busybox import busybox_image
 from testbed.packaged import Packaged, PackagedHost
+from testbed.powered import EXT4_IOC_SHUTDOWN, NO_LOG_FLUSH
+from tutorial_steps import file_write
 
+from year.guests import GuestHost
 from year.wall_clock import WallClock
 
 DISK_SIZE = "2G"
 CRUN = pathlib.Path(__file__).with_name("crun.sh")
 LOOP_MAJOR = 7
-EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2
 NO_CHECK_TIME = 0x200000  # OpenSSL's X509_V_FLAG_NO_CHECK_TIME
 # The distribution's own timers would all fire at each step of the date.
 DEVICES = """
@@ -35,50 +37,83 @@ def address_of(name: str) -> str:
     return f"10.0.0.{name.removeprefix('h')}"
 
 
+class NamespaceHost(PackagedHost):
+    _image: pathlib.Path
+
+    def attach_disk(self, image: pathlib.Path) -> None:
+        self._image = image
+        if not image.exists():
+            tool("truncate", "--size", DISK_SIZE, image)
+            tool("mkfs.ext4", "-q", "-m", "0", image)
+        tool("mount", "-o", "loop,discard", image, self.disk)
+
+    def release_disk(self) -> None:
+        tool("umount", self.disk)
+
+    def fail_disk(self) -> None:
+        """All further reads and writes fail, and the unsynced writes are lost."""
+        fd = os.open(self.disk, os.O_RDONLY)
+        try:
+            device = os.fstat(fd).st_dev
+            assert os.major(device) == LOOP_MAJOR and device != self.where.stat().st_dev, "this is not the host's disk"
+            fcntl.ioctl(fd, EXT4_IOC_SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
+        finally:
+            os.close(fd)
+
+    def drop_unsynced_writes(self) -> None:
+        """Completes a power cut."""
+        self.fail_disk()
+        self.release_disk()
+        self.attach_disk(self._image)
+
+
+Host = NamespaceHost | GuestHost
+
+
 class Hosts(Packaged):
-    def __init__(self, layout: Layout, root: str, clock: WallClock, settings: str):
+    """With `guest_root`, the hosts without a master are guests, which have DRBD."""
+
+    host_type = NamespaceHost
+
+    def __init__(self, layout: Layout, root: str, guest_root: str | None, clock: WallClock, settings: str):
         super().__init__(layout, root, [f"h{number + 1}" for number in range(layout.agents)], settings)
-        self.clock, self.images = clock, layout.where / "disks"
+        self.clock, self.images, self.guest_root = clock, layout.where / "disks", guest_root
         self.program: pathlib.Path | None = None  # replaces the build's own in the package
         self._saved: tuple[list[str], list[str]] | None = None
 
     def image(self, name: str) -> pathlib.Path:
         return self.images / f"{name}.img"
 
-    def add(self, name: str, clone_of: object = None) -> PackagedHost:
+    def add(self, name: str, clone_of: object = None) -> NamespaceHost:
         host = super().add(name)
         host.DEVICES += DEVICES.format(table=self.clock.table(name), library=self.clock.library, crun=CRUN)
-        if not self.image(name).exists():
-            tool("truncate", "--size", DISK_SIZE, self.image(name))
-            tool("mkfs.ext4", "-q", "-m", "0", self.image(name))
-        self._mount(host)
+        host.attach_disk(self.image(name))
         return host
 
-    def _mount(self, host: PackagedHost) -> None:
-        tool("mount", "-o", "loop,discard", self.image(host.name), host.disk)
+    def _add_guest(self, name: str) -> GuestHost:
+        guest = GuestHost(self.layout.where, self.guest_root, name, address_of(name), self.image(name), self.clock)
+        self.machines = [*self.machines, guest]
+        return guest
 
-    def drop_unsynced_writes(self, host: PackagedHost) -> None:
-        """Completes a power cut."""
-        fd = os.open(host.disk, os.O_RDONLY)
-        try:
-            device = os.fstat(fd).st_dev
-            assert os.major(device) == LOOP_MAJOR and device != host.where.stat().st_dev, "this is not the host's disk"
-            fcntl.ioctl(fd, EXT4_IOC_SHUTDOWN, struct.pack("I", WITHOUT_FLUSH))
-        finally:
-            os.close(fd)
-        tool("umount", host.disk)
-        self._mount(host)
+    def install_new(self, name: str, is_master: bool) -> Host:
+        if is_master or not self.guest_root:
+            return self.install(name, address_of(name))
+        guest = self._add_guest(name)
+        guest.boot(guest.address)
+        guest.install(self._package)
+        file_write(guest, "/etc/conclave/conclave.conf", self._settings)
+        return guest
 
-    def discard(self, host: PackagedHost) -> None:
-        tool("umount", host.disk)
+    def discard(self, host: Host) -> None:
+        host.release_disk()
         self.image(host.name).unlink()
         self.machines.remove(host)
         self._masters = [one for one in self._masters if one is not host]
 
-    def is_master(self, host: PackagedHost) -> bool:
+    def is_master(self, host: Host) -> bool:
         return host in self._masters
 
-    def master_add(self, host: PackagedHost) -> None:
+    def master_add(self, host: Host) -> None:
         self._masters.append(host)
 
     def describe(self) -> tuple[list[str], list[str], str]:
@@ -94,13 +129,14 @@ class Hosts(Packaged):
         if self._saved:
             names, masters = self._saved
             for name in names:
-                self.add(name).boot(address_of(name))
+                host = self._add_guest(name) if self.guest_root and name not in masters else self.add(name)
+                host.boot(address_of(name))
             self._masters = [host for host in self.machines if host.name in masters]
             return
         package(self._package, *([str(self.program)] if self.program else []))
         busybox_image(self.layout.where)
-        for name in self._names:
-            self.install(name, address_of(name))
+        for index, name in enumerate(self._names):
+            self.install_new(name, index < self.layout.masters)
         self._form_cluster()
 
     def environment(self) -> dict[str, str]:

@@ -10,7 +10,7 @@ import traceback
 from collections.abc import Iterator
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:1] = [str(HERE.parents[1] / one) for one in ("campaigns", "lib", "containers")]
+sys.path[:1] = [str(HERE.parents[1] / one) for one in ("campaigns", "lib", "containers", "kernels")]
 sys.path += [str(HERE.parent / one) for one in ("sites", "patch_day")]
 import enclosed
 from backup_targets import S3
@@ -24,7 +24,7 @@ from systemd_host import bridge
 from testbed import isolate
 from tutorial_steps import mirror
 
-from year import plan, report, rules, saved
+from year import guests, plan, report, rules, saved
 from year.authority import Authority
 from year.life import EVENTS, Life
 from year.record import Record
@@ -66,6 +66,7 @@ def parse() -> argparse.Namespace:
 @contextlib.contextmanager
 def running(options: argparse.Namespace, record: Record, state: saved.State | None) -> Iterator[Site]:
     root, database_image = downloads()
+    guest_root = guests.downloads() if plan.PROFILES[record.profile].is_replicated else None
     enclosed.enclose()
     enclosed.cpu_weight_set()
     where = isolate(options.name)
@@ -77,7 +78,7 @@ def running(options: argparse.Namespace, record: Record, state: saved.State | No
     clock = WallClock(where / "clock")
     clock.advance_to(record.start_s + NIGHT_S + 60)
     bridge(VISITOR)
-    site = Site(where, root, record, clock)
+    site = Site(where, root, guest_root, record, clock)
     if options.mutant:
         site.hosts.program = where / "conclave_mutant"
         plant(options.mutant, pathlib.Path(BINARY).with_name("conclave_mutant"), site.hosts.program)

@@ -7,11 +7,11 @@ from collections.abc import Callable
 import postgres
 from cluster import TOP
 from operating_manual import TOKEN
-from testbed.packaged import PackagedHost
 
 from year import rules
+from year.hosts import Host
 from year.record import TABLES, Alert
-from year.year_site import ADDRESS, Site
+from year.year_site import ADDRESS, MASTERS, Site
 
 COPY_ROWS = 500  # in one statement
 
@@ -65,17 +65,17 @@ class Operator:
 
     def _join(self, alert: Alert, is_master: bool) -> None:
         site, flags = self.site, [] if is_master else ["--agent"]
-        host = site.host_install()
+        host = site.host_install(is_master)
         token = TOKEN.findall(self._follow(alert, "OPERATING.md", "join-token", "create", *flags))[0]
         site.order_on(host, alert.subject, "join", site.leading_host().address, token, *flags)
         if is_master:
             site.hosts.master_add(host)
 
-    def _replace_host(self, alert: Alert, lost: PackagedHost) -> None:
+    def _replace_host(self, alert: Alert, lost: Host) -> None:
         was_master, had_database = self.site.hosts.is_master(lost), self.site.database_host() is lost
         lost_s = self.site.host_discard(lost)
         self._follow(alert, "OPERATING.md", "host", "remove", lost.name, "--restore", "--yes")
-        if had_database:
+        if had_database and not self.site.profile.is_replicated:
             self._account_restore(lost_s, f"to a local volume on the lost host {lost.name}")
         self._join(alert, was_master)
 
@@ -85,7 +85,7 @@ class Operator:
         if len(site.destroyed) < len(site.machines):
             return True
         lost_s = max(map(site.host_discard, list(site.machines)))
-        first, *others = (site.host_install() for _ in range(3))
+        first, *others = (site.host_install(is_master=True) for _ in range(MASTERS))
         credentials = " ".join(f"{name}={value}" for name, value in site.storage.env.items())
         prefix = f"echo {self.record.recovery_key} | {credentials} "
         output = site.order_on(first, alert.subject, "init", "--restore", site.storage.url, prefix=prefix)
@@ -93,7 +93,8 @@ class Operator:
         for host, token in zip(others, TOKEN.findall(output), strict=True):
             site.order_on(host, alert.subject, "join", first.address, token)
             site.hosts.master_add(host)
-        self._join(alert, is_master=False)
+        for _ in range(site.profile.workers):
+            self._join(alert, is_master=False)
         self._follow(alert, "RECOVERY.md", "backup", "restore", "--missing", "--yes")
         self._follow(alert, "reference/FLOATING-ADDRESS.md", "proxy", "up", "--wait", "10m")
         self._account_restore(lost_s, "before all hosts were lost")

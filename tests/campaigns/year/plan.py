@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 DEPLOYMENTS = "deploy", "bad-deploy", "interrupted-deploy"
 MONTHLY = "roll", "drill", "restore-test"
-YEARLY = "upgrade", "cert-rotate", "key-rotate"
+YEARLY = "upgrade", "cert-rotate", "key-rotate", "machine-drill"
 # The event that ends each accident of several days.
 ENDINGS = {"target-down": "target-up", "authority-down": "authority-up", "table-dropped": "table-missed"}
 TARGET_OUTAGE_DAYS, UNNOTICED_DAYS = 2, 9
@@ -31,12 +31,19 @@ class Profile:
     site_certificate_days: int
     cluster_certificate_days: int
     accidents: dict[str, int]  # how often each one happens
+    is_replicated: bool = False  # whether the database is on DRBD, between two workers
+
+    @property
+    def workers(self) -> int:
+        return 2 if self.is_replicated else 1
 
 
-ONCE = dict.fromkeys((*ENDINGS, "site-lost", "host-lost", "clock-error", "power-cut", "roll-in-outage"), 1)
+ONE_DAY = "site-lost", "host-lost", "disk-failed", "clock-error", "power-cut", "roll-in-outage"
+ONCE = dict.fromkeys((*ENDINGS, *ONE_DAY), 1)
 PROFILES = {
     "year": Profile(365, 7, 30, 90, 90, ONCE | {"target-down": 2, "clock-error": 2, "power-cut": 6}),
-    "short": Profile(30, 7, 30, 12, 12, ONCE),
+    "short": Profile(32, 7, 32, 12, 12, ONCE),
+    "drbd": Profile(38, 7, 38, 12, 12, ONCE | {"power-cut": 6}, is_replicated=True),
 }
 
 

@@ -82,7 +82,7 @@ class Record:
     # The simulated time at which each row was acknowledged, by table and number. A row leaves when it counts as lost.
     rows: dict[str, dict[int, float]] = dataclasses.field(default_factory=lambda: {name: {} for name in TABLES})
     last_row: int = 0
-    last_host: int = 4
+    added_hosts: int = 0
     recovery_key: str = ""
     backups: set[float] = dataclasses.field(default_factory=set)  # the simulated times of all that were ever listed
     versions: dict[str, int] = dataclasses.field(default_factory=lambda: {"shop": 1, "blog": 1})  # of each team's site

@@ -37,7 +37,7 @@ def save(site: Site, directory: pathlib.Path) -> None:
     with concurrent.futures.ThreadPoolExecutor() as pool:
         list(pool.map(lambda host: host.power_off(180), site.machines))
     for host in site.machines:
-        tool("umount", host.disk)
+        host.release_disk()
     site.storage.stop()
     shutil.rmtree(new, ignore_errors=True)
     copy(site.where, new, *EARLY, STORAGE, REGISTRY)

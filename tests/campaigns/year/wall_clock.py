@@ -7,6 +7,7 @@ import os
 import pathlib
 import struct
 import time
+from collections.abc import Callable
 
 from images import tool
 
@@ -38,6 +39,7 @@ class WallClock:
         assert time.time() + DAY_S < real_end_s, "the saved run is too old to be resumed"
         self._steps = steps[:count]
         self.errors: dict[str, int] = {}  # the seconds by which a host's clock is wrong
+        self.listeners: list[Callable[[], None]] = []  # for hosts that need a copy of their table
 
     def table(self, host: str) -> pathlib.Path:
         path = self.where / f"{host}.host"
@@ -71,6 +73,8 @@ class WallClock:
                 step = PAIR.pack(real_ns, offset_s + self.errors.get(path.stem, 0))
                 os.pwrite(file.fileno(), step, len(self._steps) * PAIR.size)
                 os.pwrite(file.fileno(), struct.pack("q", len(self._steps)), 0)
+        for listener in self.listeners:
+            listener()
         time.sleep(NOTICE_S)
 
     def set_error(self, host: str, seconds: int) -> None:

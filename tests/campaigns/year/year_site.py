@@ -17,20 +17,21 @@ from images import Registry, tool
 from production import Production
 from testbed import ANY, Testbed
 from testbed.core import Result
-from testbed.packaged import PackagedHost
 from tutorial_steps import mirror_use
 from webhook_receiver import Receiver
 
 from year.authority import Authority
-from year.hosts import Hosts, address_of
+from year.hosts import Host, Hosts
 from year.plan import PROFILES
 from year.record import TABLES, Alert, Command, Record
 from year.retention import KEEP_LAST
 from year.wall_clock import WallClock
 
 SHOP, BLOG = "shop.test", "blog.test"
+MASTERS = 3
 COPIES = {"shop": 2, "blog": 3}
 VOLUME, ADDRESS = "shop_rows", (FLOATING, postgres.PORT)  # of the database
+REPLICATED = {"x-replicated": True, "x-size": "400M"}
 NIGHT_S, NIGHTLY = 3 * 3600, "0 3 * * *"  # the time of the backups and the cron job
 HOOK_PORT = 9001
 HEARTBEAT_S = 180  # of silence, after which docs/ALERTS.md has the monitor raise an alert
@@ -88,10 +89,11 @@ class Site(Production):
     storage: S3
     alerts: Webhook
 
-    def __init__(self, where: pathlib.Path, root: str, record: Record, clock: WallClock):
-        super().__init__(where, root, masters=3, hosts=4)
+    def __init__(self, where: pathlib.Path, root: str, guest_root: str | None, record: Record, clock: WallClock):
         self.record, self.clock, self.profile = record, clock, PROFILES[record.profile]
-        self.hosts = Hosts(self.hosts.layout, root, clock, SETTINGS.format(self.profile.cluster_certificate_days))
+        super().__init__(where, root, masters=MASTERS, hosts=MASTERS + self.profile.workers)
+        settings = SETTINGS.format(self.profile.cluster_certificate_days)
+        self.hosts = Hosts(self.hosts.layout, root, guest_root, clock, settings)
         self.image = "traffic:1"
         self.destroyed: dict[str, float] = {}  # hosts that no longer start, with the simulated time of their end
 
@@ -117,7 +119,7 @@ class Site(Production):
         self.note(reason, words, done.returncode, done.stdout + done.stderr)
         return done
 
-    def order_on(self, host: PackagedHost, reason: str, *words: str, prefix: str = "") -> str:
+    def order_on(self, host: Host, reason: str, *words: str, prefix: str = "") -> str:
         """Like order(), as root on a host. `prefix` is shell text, such as a pipe."""
         output = str(host.sh(prefix + shlex.join(["conclave", *words])))
         self.note(reason, words, 0, output)
@@ -137,7 +139,8 @@ class Site(Production):
         labels = {f"traefik.http.routers.{team}.rule": f"Host(`{team}.test`)"}
         services = {"web": self.service([], COPIES[team], version) | {"labels": labels}}
         if team == "shop":
-            return {"services": services | {"db": database_service("rows", postgres.PORT)}, "volumes": {"rows": {}}}
+            volumes = {"rows": REPLICATED if self.profile.is_replicated else {}}
+            return {"services": services | {"db": database_service("rows", postgres.PORT)}, "volumes": volumes}
         job = {"image": self.image, "command": ["sh", "-c", self.callback("job/$$CONCLAVE_DUE")]}
         return {"services": services | {"digest": job | {"x-schedule": {"cron": NIGHTLY}}}}
 
@@ -150,23 +153,23 @@ class Site(Production):
         for name in SHOP, BLOG:
             self.pebble.add_record(name, [FLOATING])
 
-    def host_prepare(self, host: PackagedHost) -> None:
+    def host_prepare(self, host: Host) -> None:
         mirror_use(host, self.registry)
         host.sh(f"echo nameserver {VISITOR} >/etc/resolv.conf; sync -f /etc/resolv.conf")
 
-    def host_discard(self, host: PackagedHost) -> float:
+    def host_discard(self, host: Host) -> float:
         """Returns the simulated time at which the host was destroyed."""
         self.cut_power(host)
         self.hosts.discard(host)
         self.stays_off.remove(host.name)
         return self.destroyed.pop(host.name)
 
-    def host_install(self) -> PackagedHost:
+    def host_install(self, is_master: bool) -> Host:
         """A new host has a new name and address."""
-        self.record.last_host += 1
-        name = f"h{self.record.last_host}"
+        self.record.added_hosts += 1
+        name = f"h{MASTERS + self.profile.workers + self.record.added_hosts}"
         with self._power:  # The firmware's thread must not see a host that has never booted.
-            host = self.hosts.install(name, address_of(name))
+            host = self.hosts.install_new(name, is_master)
         self.host_prepare(host)
         return host
 
@@ -189,9 +192,9 @@ class Site(Production):
         self.cli("backup", "run")
         self.record.recovery_key = self.must("backup", "key").strip()
 
-    def power_cut(self, host: PackagedHost) -> None:
+    def power_cut(self, host: Host) -> None:
         self.cut_power(host)
-        self.hosts.drop_unsynced_writes(host)
+        host.drop_unsynced_writes()
 
     def refuse(self, ports: Sequence[int]) -> None:
         """Resets the connections to these ports of the services outside the cluster, and to no others."""
@@ -211,7 +214,7 @@ class Site(Production):
         self.order(reason, "down", "-p", "rescue", "-f", self.stack_file("rescue"), "--role", "shop", user="shop")
         self.order(reason, "volume", "rm", "--purge", "--yes", volume, user="shop")
 
-    def database_host(self) -> PackagedHost:
+    def database_host(self) -> Host:
         volumes = self.get("backups/status")["volumes"]
         return self.host(next(one["machine"] for one in volumes if one["name"] == VOLUME))
 

@@ -6,6 +6,7 @@
 set -eu
 export PATH=/usr/sbin:/usr/bin
 
+mount -t tmpfs -o mode=755 run /run # systemd would otherwise cover a shared directory below it
 mkdir -p "$shared"
 mount -t hostfs -o "$shared" shared "$shared"
 echo "$name" >/etc/hostname
@@ -15,4 +16,5 @@ printf '127.0.0.1 localhost\n%s %s\n' "$address" "$name" >/etc/hosts
 modprobe -a ipv6 tun
 ip address add "$address/24" dev vec0
 ip link set vec0 up
+[ ! -e /etc/rc.early ] || sh -e /etc/rc.early
 exec /lib/systemd/systemd

@@ -4,8 +4,11 @@
 Unlike with installed.py, a test can add, clone, renumber and reinstall these hosts. The program must have called
 enclosed.enclose(), and the hosts run until it exits or stops the testbed."""
 
+import contextlib
 import re
 import shutil
+import signal
+import subprocess
 from collections.abc import Sequence
 
 from changing_host import ChangingHost
@@ -18,13 +21,31 @@ from testbed.core import until
 
 
 class PackagedHost(ChangingHost):
+    _rebooted_pid = 0
+
     @property
     def host(self) -> str:
         return self.address
 
+    def take_reboot(self) -> bool:
+        """Returns True once after each reboot, which ends the first process of a PID namespace with SIGHUP."""
+        if self.pid == self._rebooted_pid or self.process.poll() not in (-signal.SIGHUP, 128 + signal.SIGHUP):
+            return False
+        self._rebooted_pid = self.pid
+        return True
+
+    def unplug(self) -> None:
+        """Like off(), for a host that may be rebooting."""
+        subprocess.run(["ip", "link", "delete", f"port{self.pid}"], check=False, capture_output=True)
+        with contextlib.suppress(ProcessLookupError):
+            if self.is_on():
+                self.power_cut()
+
 
 class Packaged(Backend):
     """Every host has the BusyBox image as oci:/srv/image:base, in which /busybox is the program."""
+
+    host_type = PackagedHost
 
     def __init__(
         self,
@@ -87,7 +108,7 @@ class Packaged(Backend):
 
     def add(self, name: str, clone_of: ChangingHost | None = None) -> PackagedHost:
         """Creates a host that is powered off. It replaces an earlier host with the same name."""
-        host = PackagedHost(self.layout.where, self._root, name, clone_of)
+        host = self.host_type(self.layout.where, self._root, name, clone_of)
         host.DEVICES += self._devices
         self.machines = [*(other for other in self.machines if other.name != name), host]
         return host
