@@ -66,6 +66,18 @@ def test_retention_notices_a_missing_and_a_surplus_backup():
     assert retention.faults(written, kept | at(30), True) == []
 
 
+def test_only_the_last_backup_before_a_recent_restore_may_stay():
+    written = {MONDAY_S + day * DAY_S + hour * 3600 for day in range(50) for hour in (1, 2, 3)}
+
+    def surplus(day, hour, lost_day):
+        backup_s, lost_s = MONDAY_S + day * DAY_S + hour * 3600, MONDAY_S + lost_day * DAY_S + 9000
+        return [one for one in retention.faults(written, {MONDAY_S, backup_s}, True, lost_s) if "expired" in one]
+
+    assert not surplus(45, 2, lost_day=45)
+    assert surplus(45, 1, lost_day=45)
+    assert surplus(5, 2, lost_day=5)
+
+
 def test_a_leak_grows_but_a_peak_does_not():
     def grows(values):
         return trends(Sample(day, "descriptors", "agent", value) for day, value in enumerate(values))[0].grows

@@ -84,7 +84,7 @@ class Operator:
         site = self.site
         if len(site.destroyed) < len(site.machines):
             return True
-        lost_s = max(map(site.host_discard, list(site.machines)))
+        lost_s = self.record.site_lost_s = max(map(site.host_discard, list(site.machines)))
         first, *others = (site.host_install(is_master=True) for _ in range(MASTERS))
         credentials = " ".join(f"{name}={value}" for name, value in site.storage.env.items())
         prefix = f"echo {self.record.recovery_key} | {credentials} "

@@ -88,6 +88,7 @@ class Record:
     versions: dict[str, int] = dataclasses.field(default_factory=lambda: {"shop": 1, "blog": 1})  # of each team's site
     ongoing: set[str] = dataclasses.field(default_factory=set)  # accidents of several days
     dropped_s: float = 0  # the simulated time at which a table was dropped
+    site_lost_s: float = 0  # likewise, all hosts
 
     def check(self, is_met: object, rule: str, text: str) -> None:
         """A violation fails the run at its end, so that the later days still happen."""

@@ -24,13 +24,16 @@ def _kept(backups: Collection[float], extra: int) -> dict[float, str]:
     return kept
 
 
-def faults(written: Collection[float], listed: Collection[float], is_disturbed: bool) -> list[str]:
-    """`written` has every backup that was ever listed. After a disturbance of the dates, more may be kept."""
+def faults(written: Collection[float], listed: Collection[float], is_disturbed: bool, lost_s: float = 0) -> list[str]:
+    """`written` has every backup that was ever listed. After a disturbance of the dates, more may be kept. `lost_s` is
+    when the cluster was lost, if it had to be restored."""
     days = {at // DAY_S for at in written}
     is_regular = not is_disturbed and len(days) == max(days) - min(days) + 1
     # Pruning is daily, so a backup may stay until the day after it has expired.
     earlier = [at for at in written if at // DAY_S < max(days)]
     allowed = {*_kept(earlier, 0 if is_regular else EXTRA_PERIODS), *(at for at in written if at not in earlier)}
+    if max(days) - lost_s // DAY_S <= RULES["daily"][0] + EXTRA_PERIODS:
+        allowed.add(max(at for at in written if at < lost_s))
     found = [(at, f"is gone, but is a {rule} backup") for at, rule in _kept(written, 0).items() if at not in listed]
     # The oldest backup may stay as well.
     found += [(at, "has expired, but is kept") for at in sorted(listed)[1:] if at not in allowed]

@@ -125,7 +125,8 @@ def upgrade(life: "Life", choice: int) -> None:
     package = site.package_variant(version)
     site.order(ROUTINE, "upgrade", "apply", package)
     package.replace(site.where / "conclave.deb")  # for hosts that join later
-    versions = {*site.versions().values(), *(one["version"] for one in site.json("agent", "ls"))}
+    agents = [one for one in site.json("agent", "ls") if one["status"] != "gone"]
+    versions = {*site.versions().values(), *(one["version"] for one in agents)}
     life.record.check(versions == {version}, "success", f"after the upgrade, the hosts have the versions {versions}")
 
 

@@ -96,7 +96,7 @@ def _check_backups(site: Site) -> None:
     listed = {int(one["created_wall_ms"]) / 1000 for one in site.get("backups").get("backups", [])}
     record.backups |= listed
     is_disturbed = any(event.name in ("clock-error", "site-lost") for event in record.done)
-    for fault in retention.faults(record.backups, listed, is_disturbed):
+    for fault in retention.faults(record.backups, listed, is_disturbed, record.site_lost_s):
         record.check(False, "retention", fault)
 
 
