@@ -102,6 +102,15 @@ def test_an_update_keeps_the_users_file_provider(bed):
     assert f"{PROXY}: unchanged" in bed.text("proxy", "up", "--update")
 
 
+def test_references_are_checked_against_the_users_file(bed):
+    def plan(middlewares: str, status: int) -> str:
+        stack = site_stack({"first.rule": "Host(`one.test`) && PathPrefix(`/first`)", "first.middlewares": middlewares})
+        return bed.up("first", stack, "--plan", status=status).stderr
+
+    assert "refers to" not in plan("own@file", 0)
+    assert "refers to ow," in plan("ow@file", 1)
+
+
 def test_the_conversion_keeps_the_certificates_and_the_authority(bed):
     issued = bed.pebble.issued()
     assert "imported the certificates of 2 names" in bed.text(*EVERY_HOST, "--trust", f"{OUTSIDE}/32")

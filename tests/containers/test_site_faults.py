@@ -141,6 +141,14 @@ def test_the_proxy_on_every_host_has_them_too_until_the_labels_are_corrected(bed
     bed.until("the end of the alarms", lambda: not rejections(bed))
 
 
+@pytest.mark.parametrize("label", [{"root.middlewares": "missing@file"}, {"root.tls.options": "missing"}])
+def test_an_update_that_needs_a_file_which_the_proxy_lacks_is_rejected(bed, label):
+    done = bed.up("shop", site_stack(WORKING | label), status=1)
+    assert "would take a site of shop-web offline" in done.stderr and "refers to missing" in done.stderr
+    assert visit(bed.host, "shop.test")[0] == 200
+    assert "refers to missing" in bed.up("new", site_stack({"root.rule": "Host(`new.test`)"} | label), "--plan").stderr
+
+
 def test_a_site_that_returns_500_is_a_problem_but_no_outage(bed):
     labels = {"a.rule": "Host(`scheme.test`)", "traefik.http.services.a.loadbalancer.server.scheme": "https"}
     stack = site_stack(labels)

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "scheduler/api/services/proxy_references.h"
 #include "scheduler/reader/proxy/aliases.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/services/rollback.h"
@@ -40,8 +41,9 @@ static const Conclave__Services__Spec *running_site(const struct state *state, c
     return spec_is_proxied(spec) ? spec : NULL;
 }
 
-int label_mistakes_check(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count,
+int label_mistakes_check(const struct leader *lead, Conclave__Log__ServicePut *const *puts, size_t count,
                          struct err *err) {
+    const struct state *state = lead->state;
     char mistake[PROXY_NOTE_BYTES], entry_points[ENTRY_POINT_NAMES_BYTES];
     struct proxy_profile profile;
     size_t i = 0;
@@ -53,9 +55,15 @@ int label_mistakes_check(const struct state *state, Conclave__Log__ServicePut *c
     entry_point_names_write(&profile, entry_points);
     const bool is_known = profile.entry_point_count > 0;
     const struct proxy_traits traits = {is_known && !profile.has_v2_default, is_known ? entry_points : NULL};
+    bool changes_proxy = false;
+    for (size_t k = 0; k < count; k++)
+        changes_proxy |= spec_is_cluster_proxy(puts[k]->spec);
     for (; i < count; i++) {
         const Conclave__Services__Spec *current = running_site(state, puts[i]->name);
-        if (!current || !proxy_route_loss_find(current, puts[i]->spec, &traits, mistake)) continue;
+        if (!current) continue;
+        if (!proxy_route_loss_find(current, puts[i]->spec, &traits, mistake) &&
+            (changes_proxy || !proxy_reference_find_missing(lead, puts[i]->spec, current, mistake)))
+            continue;
         (void)err_set(err, ERR_INVALID, "This update would take a site of %.30s offline, because %.170s", puts[i]->name,
                       mistake);
         (void)utf8_repair(err->text);
@@ -64,7 +72,9 @@ int label_mistakes_check(const struct state *state, Conclave__Log__ServicePut *c
     return 0;
 }
 
-void label_notes_add(const struct state *state, const Conclave__Log__ServicePut *put, struct volume_notes *ret) {
+void label_notes_add(const struct leader *lead, const Conclave__Log__ServicePut *put, struct volume_notes *ret) {
+    const struct state *state = lead->state;
+    char missing[PROXY_NOTE_BYTES];
     if (!put->spec->n_networks || !put->spec->stack || !put->spec->stack_service) return;
     const struct service *known = state_service_by_name(state, put->name);
     const char *role = put->role ? put->role : known ? service_role(state, known) : "*";
@@ -76,6 +86,7 @@ void label_notes_add(const struct state *state, const Conclave__Log__ServicePut 
         (void)snprintf(ret->texts[ret->count++], VOLUME_NOTE_BYTES, "%s%.350s",
                        costs_all ? "no routes are sent to Traefik, because " : "", note->text);
     }
+    if (proxy_reference_find_missing(lead, put->spec, NULL, missing)) VOLUME_NOTE(ret, "%.390s", missing);
     const struct proxy_reach reach = new_reach(state, put->name, put->spec);
     if (reach.key && ret->count < VOLUME_NOTES_MAX && routing_is_shared(&routing))
         (void)snprintf(ret->texts[ret->count++], VOLUME_NOTE_BYTES,

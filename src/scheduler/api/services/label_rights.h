@@ -4,6 +4,7 @@
 #define CONCLAVE_SCHEDULER_API_SERVICES_LABEL_RIGHTS_H
 
 #include "scheduler/api/volumes/volume_advice.h"
+#include "scheduler/node/leader.h"
 #include "wire/rights.h"
 
 /* ERR_FORBIDDEN if a put or a rollback by someone who is no administrator brings labels that reach beyond their role
@@ -11,8 +12,8 @@
 int label_rights_check(const struct caller *caller, const struct state *state, const Conclave__Log__Command *command,
                        struct err *err);
 /* ERR_INVALID if a mistake in the labels would take a running site of the cluster's proxy offline. */
-int label_mistakes_check(const struct state *state, Conclave__Log__ServicePut *const *puts, size_t count,
+int label_mistakes_check(const struct leader *lead, Conclave__Log__ServicePut *const *puts, size_t count,
                          struct err *err);
-void label_notes_add(const struct state *state, const Conclave__Log__ServicePut *put, struct volume_notes *ret);
+void label_notes_add(const struct leader *lead, const Conclave__Log__ServicePut *put, struct volume_notes *ret);
 
 #endif

@@ -296,7 +296,7 @@ static void submit(const struct call *call, struct change *c, const struct comma
 
 static int routes_check(const struct call *call, struct change *c, const struct command *command, struct err *err) {
     Conclave__Log__ServicePut *put = command->message->service_put;
-    if (put && label_mistakes_check(call->lead->state, &put, 1, err)) return err->code;
+    if (put && label_mistakes_check(call->lead, &put, 1, err)) return err->code;
     if (put) return route_claims_check_puts(call, &put, 1, call->args->take_route, &c->warnings, err);
     return route_claims_check_change(call, c->name, command->message, &c->warnings, err);
 }
@@ -350,7 +350,7 @@ static void propose(const struct call *call, struct change *c, const struct comm
     c->port_unoffered = put && host_ports_unoffered(call->lead->state, put->spec);
     if (c->port_unoffered) fixed_port_note(call->lead->state, put->spec, &c->notes);
     if (put) confinement_note(call->lead->state, put, &c->notes);
-    if (put) label_notes_add(call->lead->state, put, &c->notes);
+    if (put) label_notes_add(call->lead, put, &c->notes);
     if (put) client_rules_warn(call->lead->state, put->spec, &c->warnings);
     if (put) left_volumes_warn(call, put, &c->warnings);
     if (put) stack_overlaps_warn(call->lead->state, put, &c->warnings);
@@ -630,7 +630,7 @@ static void bodies_propose(struct aside *aside) {
     for (size_t i = 0; i < count && rc == 0; i++)
         put_secrets_settle(call->lead->state, puts[i], args->dry_run);
     if (rc == 0) rc = port_claims_check(call->lead, puts, count, &b->err);
-    if (rc == 0) rc = label_mistakes_check(call->lead->state, puts, count, &b->err);
+    if (rc == 0) rc = label_mistakes_check(call->lead, puts, count, &b->err);
     if (rc == 0) rc = route_claims_check_puts(call, puts, count, args->take_route, NULL, &b->err);
     for (size_t i = 0; i < count && rc == 0 && args->has_shown_notes; i++) /* one service stores them for all */
         puts[i]->shown_notes = (char *)(i ? "" : args->shown_notes);
