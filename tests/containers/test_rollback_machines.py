@@ -121,6 +121,23 @@ def test_a_rollback_switches_no_version_before_its_data_is_ready(shop):
     assert shop.rows() == "orders"
 
 
+def test_a_detached_rollback_switches_no_version_before_its_data_is_ready(shop):
+    shop.agent.kill(signal.SIGSTOP)
+    try:
+        with shop.bed.spawn("stack", "rollback", "shop", "--to", 1, "--detach") as rollback:
+            until("the new volume", lambda: shop.bed.json("volume", "ls").get("volumes"))
+            shop.assert_unchanged()
+            shop.bed.cli("volume", "restore", "shop_rows", "--cancel")
+            rollback.wait(shop.bed.command_timeout)
+    finally:
+        shop.agent.kill(signal.SIGCONT)
+    shop.assert_unchanged()
+    shop.roll_back("--detach")
+    until("the restored database", lambda: shop.bed.api("GET", "services/shop-db").status == 200)
+    until("its copy", lambda: shop.bed.copies("shop-db"))
+    assert shop.rows() == "orders"
+
+
 def test_a_deployment_that_overtakes_a_rollback_says_that_the_data_stays_in_the_trash(shop):
     shop.agent.kill(signal.SIGSTOP)
     with shop.bed.spawn("stack", "rollback", "shop", "--to", 1) as rollback:

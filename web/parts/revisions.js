@@ -18,7 +18,7 @@ import { Form, open } from './dialog.js';
  * @typedef {{name: string, action: string}} ServiceChange
  * @typedef {{code: string, text: string}} Obstacle
  * @typedef {{changed: boolean, services: ServiceChange[], notes: string[], obstacles: Obstacle[],
- *   warnings?: string[], volumes?: {name: string, data_wall_ms: number}[]}} Plan
+ *   can_prepare_data?: boolean, warnings?: string[], volumes?: {name: string, data_wall_ms: number}[]}} Plan
  */
 
 /** @type {Record<string, string>} */
@@ -68,13 +68,14 @@ function RollbackForm({ history: { stack, role, revisions }, to }) {
   const preview = force ? forced : plain, obstacles = plain.data?.obstacles ?? [];
   const forcible = obstacles.length > 0 && obstacles.every((one) => one.code === 'needs_force');
   const remaining = preview.data?.obstacles ?? [];
+  const prepare = preview.data?.can_prepare_data ? { prepare_data: true } : {};
   const target = revisions.find((one) => one.revision === to);
   return html`
     <${Form} title="Roll ${stack} back to revision ${to}" verb=${force ? 'Force rollback' : 'Roll back'} danger=${force}
       text="Existing volumes keep their data. To also undo a migration, run conclave stack rollback --with-data."
       done="${stack} is being rolled back."
       disabled=${!preview.data?.changed || remaining.length > 0}
-      act=${(/** @type {{keep?: string}} */ form) => send({ force, ...secretChoice(form) })}>
+      act=${(/** @type {{keep?: string}} */ form) => send({ force, ...prepare, ...secretChoice(form) })}>
       <${Loaded} from=${preview}>${(/** @type {Plan} */ plan) => html`<${Effects} ...${{ plan, target }} />`}<//>
       ${(remaining.length ? remaining : obstacles).map((one) => html`<${Notice} tone="bad">${one.text}<//>`)}
       <${RotatedSecrets} warnings=${preview.data?.warnings} />

@@ -19,6 +19,7 @@
 #define PROGRESS_MS     5000
 #define PENDING_MS      15000 /* for an obstacle that is expected to go away */
 #define PENDING_POLL_MS 250
+#define DETACH_MS       5000 /* for the data, so that the revision usually exists when --detach returns */
 
 typedef Conclave__Stacks__Changed Plan;
 
@@ -46,7 +47,7 @@ static int rollback_send(const struct rollback *r, const Plan *plan, Plan **ret,
     body.has_with_data = body.with_data = r->with_data;
     body.has_evict = body.evict = r->evict;
     body.has_skip_unreachable_data = body.skip_unreachable_data = r->skip_unreachable_data;
-    body.has_prepare_data = body.prepare_data = plan && plan->can_prepare_data && !r->waiting.detach;
+    body.has_prepare_data = body.prepare_data = plan && plan->can_prepare_data;
     body.has_keep_secrets = body.keep_secrets = r->secrets.keep;
     body.has_ticket = r->client.ticket != 0;
     body.ticket = r->client.ticket;
@@ -214,7 +215,11 @@ static int data_follow(struct rollback *r, Plan *plan) {
     struct service_client *c = &r->client;
     VolumeJob *job = NULL;
     bool has_replaced = false;
-    int rc = volume_job_await(c, plan->job, r->waiting.ms, &job);
+    int rc = volume_job_await(c, plan->job, r->waiting.detach ? DETACH_MS : r->waiting.ms, &job);
+    if (rc < 0 && r->waiting.detach && job && volume_job_is_running(job)) {
+        c->err = (struct err){0};
+        return 0;
+    }
     if (job && job->revision) plan->revision = job->revision;
     r->preparation_failed = job && !strcmp(job->state, "failed") && !job->committed && !job->revision;
     if (r->preparation_failed) r->uses_uploads = false;
@@ -262,9 +267,10 @@ static int rollback(struct rollback *r, const char *operand) {
     if (rc) return rc;
     c->role = r->stack.role = plan->role;
     if (r->from_files && (rc = values_supply(r, &plan))) return rc;
+    const bool awaits_data = !r->waiting.detach || (plan->can_prepare_data && !r->with_data);
     rc = plan_execute(r, &plan);
     if (rc) return rc;
-    if (plan->job && !r->waiting.detach) rc = data_follow(r, plan);
+    if (plan->job && awaits_data) rc = data_follow(r, plan);
     if (r->preparation_failed) rc = plan_again_without_machine(r, &plan, rc);
     if (c->o.output != OUTPUT_TABLE) print_row(&plan->base);
     if (rc) return rc;

@@ -80,7 +80,7 @@ int point_find(struct service_client *c, const struct volume_query *q, const cha
 
 /* ---- jobs ---- */
 
-static bool is_running(const VolumeJob *job) {
+bool volume_job_is_running(const VolumeJob *job) {
     return !strcmp(job->state, "running");
 }
 
@@ -102,7 +102,7 @@ void volume_job_progress_print(struct service_client *c, const char *id, char *l
     const VolumeJob *job = NULL;
     struct arena arena;
     arena_init(&arena, CLIENT_ANSWER_MAX);
-    if (service_get_in(c, API(get_volume_job, &job, .job = id), &arena) == 0 && is_running(job))
+    if (service_get_in(c, API(get_volume_job, &job, .job = id), &arena) == 0 && volume_job_is_running(job))
         progress_report(job, last, size);
     arena_done(&arena);
 }
@@ -116,7 +116,7 @@ static int job_follow(struct service_client *c, const char *id, uint64_t wait_ms
         struct arena arena;
         arena_init(&arena, CLIENT_ANSWER_MAX);
         int rc = service_get_in(c, API(get_volume_job, &job, .job = id), &arena);
-        bool running = rc == 0 && is_running(job);
+        bool running = rc == 0 && volume_job_is_running(job);
         if (running && clock_mono_ms() - reported_ms >= PROGRESS_MS) {
             progress_report(job, last, sizeof last);
             reported_ms = clock_mono_ms();
@@ -139,7 +139,7 @@ int volume_job_await(struct service_client *c, const char *id, uint64_t wait_ms,
     const VolumeJob *job = *ret;
     if (!strcmp(job->state, "done")) return 0;
     if (job->reason) stack_report("%s", job->reason); /* It may be too long for an error's text. */
-    if (is_running(job))
+    if (volume_job_is_running(job))
         return err_set(&c->err, ERR_IO, "the %s has not finished, and continues in the background", job->kind);
     if (job->committed)
         return err_set(&c->err, ERR_IO, "the restore has failed while replacing the data; see conclave volume ls");

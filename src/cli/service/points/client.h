@@ -40,6 +40,7 @@ struct snapshot_request {
 };
 /* Takes a snapshot and prints a line for each volume. Returns as volume_job_await does. */
 int snapshot_take(struct service_client *c, const struct snapshot_request *request, VolumeJob **ret);
+bool volume_job_is_running(const VolumeJob *job);
 /* Reports a job's progress until it ends or `wait_ms` have passed (0: no limit). Returns 0 only if it has succeeded,
  * and otherwise an error or EXIT_INTERRUPTED. *ret is its last state, or NULL if that is unknown. */
 int volume_job_await(struct service_client *c, const char *id, uint64_t wait_ms, VolumeJob **ret);
