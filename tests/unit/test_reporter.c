@@ -7,6 +7,7 @@
 
 #include "agent/task/health.h"
 #include "agent/lifecycle/reporter.h"
+#include "agent/lifecycle/step_check.h"
 
 static struct store store = {.work_fd = -1, .agent_id = "S1"};
 static struct task_table *tasks;
@@ -142,8 +143,20 @@ static void of_a_tasks_health_only_the_latest_is_told(void **state) {
     assert_int_equal(reporter_stats(reporter)->started, 1);
 }
 
+static void a_copy_that_stays_healthy_is_not_reported_as_a_setup_step(void **state) {
+    const uint64_t healthy_ms = UINT64_C(3) * STEP_HEALTHY_MAX_MS; /* The work before that does not count. */
+    (void)state;
+    task->step_check.verdict = SETUP_LIKELY;
+    step_check_healthy(task, healthy_ms);
+    step_check_healthy(task, healthy_ms + STEP_HEALTHY_MAX_MS);
+    assert_true(step_check_passed(task));
+    step_check_healthy(task, healthy_ms + STEP_HEALTHY_MAX_MS + 1);
+    assert_false(step_check_passed(task));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_copy_that_stays_healthy_is_not_reported_as_a_setup_step, setup, teardown),
         cmocka_unit_test_setup_teardown(the_next_update_waits_for_the_acknowledgement_of_the_first, setup, teardown),
         cmocka_unit_test_setup_teardown(what_a_full_link_refuses_is_sent_later, setup, teardown),
         cmocka_unit_test_setup_teardown(of_a_tasks_health_only_the_latest_is_told, setup, teardown),

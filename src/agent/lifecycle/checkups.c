@@ -118,7 +118,7 @@ static void check_end(struct checkup *u, const char *why) {
         line_move(c);
         return;
     }
-    if (!why) step_check_healthy(task);
+    if (!why) step_check_healthy(task, clock_mono_ms());
     enum health_news news = health_take(h, task->workload.up_ms + writer_paused_ms(task), now, why);
     (void)uv_timer_start(&u->timer, on_due, health_pause_ms(h), 0);
     if (news != HEALTH_NO_NEWS) c->options.on_changed(c->options.ctx, task);

@@ -12,6 +12,7 @@
 void step_check_init(struct instance *task, const Mesos__V1__TaskInfo *info) {
     struct task_labels labels;
     if (!task->copy || task_labels_read(info, &labels, NULL) || !labels.setup_step) return;
+    task->step_check.healthy_ms = 0;
     task->step_check.verdict = strcmp(labels.setup_step, LABEL_STEP_KNOWN) ? SETUP_POSSIBLE : SETUP_LIKELY;
 }
 
@@ -33,7 +34,9 @@ bool step_check_run(struct instance *task, uint64_t now_ms) {
     return true;
 }
 
-void step_check_healthy(struct instance *task) {
+void step_check_healthy(struct instance *task, uint64_t now_ms) {
+    if (!task->step_check.healthy_ms) task->step_check.healthy_ms = now_ms;
+    if (now_ms - task->step_check.healthy_ms > STEP_HEALTHY_MAX_MS) task->step_check.verdict = SETUP_RULED_OUT;
     if (task->step_check.verdict != SETUP_POSSIBLE) return;
     if (sockets_examine(task) == SOCKETS_NOT_LISTENING) task->step_check.verdict = SETUP_LIKELY;
 }

@@ -77,6 +77,7 @@ struct task_listening {                /* port_check.c */
 
 struct task_step_check { /* step_check.c */
     enum { SETUP_RULED_OUT, SETUP_POSSIBLE, SETUP_LIKELY } verdict;
+    uint64_t healthy_ms; /* of its first successful health check; 0: none */
     uint64_t next_ms;
 };
 
