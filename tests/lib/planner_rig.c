@@ -246,6 +246,32 @@ void rig_run(struct rig *rig, uint64_t ms) {
     }
 }
 
+void rig_port_fact(struct rig *rig, const struct task *task, enum port_fact fact) {
+    Mesos__V1__Label label = MESOS__V1__LABEL__INIT, *list[] = {&label};
+    Mesos__V1__Labels labels = MESOS__V1__LABELS__INIT;
+    Mesos__V1__TaskID id = MESOS__V1__TASK_ID__INIT;
+    Mesos__V1__TaskStatus status = MESOS__V1__TASK_STATUS__INIT;
+    Conclave__Log__LaunchId launch = CONCLAVE__LOG__LAUNCH_ID__INIT;
+    uint8_t uuid[16] = {97}, packed[256];
+    store_u64(uuid + 8, rig->commands);
+    label.key = (char *)(fact == PORT_FACTS ? "other" : port_fact_label(fact));
+    label.value = (char *)"1";
+    labels.labels = list;
+    labels.n_labels = 1;
+    id.value = task->id;
+    status.task_id = &id;
+    status.state = MESOS__V1__TASK_STATE__TASK_RUNNING;
+    status.labels = &labels;
+    launch.index = task->launch.index;
+    launch.n = task->launch.n;
+    launch.k = task->launch.k;
+    const ProtobufCBinaryData bytes = {protobuf_c_message_pack(&status.base, packed), packed};
+    (void)RIG_DO(rig, task_report, .agent = task->agent,
+                 .framework_id = state_framework(rig->w.state, task->framework)->id, .task_id = task->id,
+                 .launch = &launch, .state = TASK_RUNNING, .latest_state = TASK_RUNNING, .uuid = {sizeof uuid, uuid},
+                 .status = bytes, .has_healthy = true, .healthy = true);
+}
+
 void rig_open(struct rig *rig, uint32_t agents, struct make_amount each) {
     make_time(1000, 1000);
     rig_open_with(rig, make_leader(1, WORLD_CLUSTER), agents, each);

@@ -9,6 +9,7 @@
 #include "scheduler/planner/planner.h"
 #include "scheduler/queue/queue.h"
 #include "state_world.h"
+#include "wire/routed_port.h"
 
 #define RIG_TICK_MS 50
 #define RIG_WALL_S  1800000000 /* 15 January 2027, 08:00:00 UTC */
@@ -51,6 +52,8 @@ enum outcome_code rig_put(struct rig *rig, const char *name, uint32_t count, con
 void rig_report(struct rig *rig, const struct task *task, uint32_t state);
 /* Reports the result of a health check, as a new update. */
 void rig_health(struct rig *rig, const struct task *task, bool healthy);
+/* Reports a healthy copy with this fact about its ports, or with none for PORT_FACTS. */
+void rig_port_fact(struct rig *rig, const struct task *task, enum port_fact fact);
 /* Lets time pass. At each tick planner and pool do all that is due, and then their commands are applied. There is no
  * audit, so a missed event shows. A rig of fewer than ten agents is checked after each tick, also by the oracle. */
 void rig_run(struct rig *rig, uint64_t ms);

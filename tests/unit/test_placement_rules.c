@@ -252,6 +252,51 @@ static void copies_make_room_without_an_outage_although_the_leader_keeps_changin
     assert_int_equal(launches("web"), 5);
 }
 
+/* Returns whether the old copy still serves 30 seconds after its replacement has started without a socket. */
+static bool move_awaits_socket(enum port_fact old_fact) {
+    cluster_open(1);
+    deploy("web", 1, 2500, ANYWHERE, "");
+    const struct slot *slot = first_slot("web");
+    rig_port_fact(&rig, state_task(rig.w.state, slot->task), old_fact);
+    machine_add(2, machine);
+    put("db", 1, 2500, 1, "");
+    while (!slot->old_task || !slot->ready_ms)
+        rig_run(&rig, RIG_TICK_MS);
+    rig_port_fact(&rig, state_task(rig.w.state, slot->task), PORT_NONE);
+    rig_run(&rig, 30000);
+    const bool awaits = where("web") == 1;
+    rig_port_fact(&rig, state_task(rig.w.state, slot->task), PORT_FACTS);
+    rig_run(&rig, SETTLE_MS);
+    assert_int_equal(where("db"), 1);
+    return awaits;
+}
+
+static void a_server_without_a_port_moves_only_when_its_replacement_listens(void **unused) {
+    (void)unused;
+    assert_true(move_awaits_socket(PORT_FACTS));
+    rig_close(&rig);
+    assert_false(move_awaits_socket(PORT_NONE));
+}
+
+/* The first old copy stops before its agent has been heard, so the surplus copies keep serving. */
+static void fewer_but_larger_copies_replace_those_of_a_full_cluster(void **unused) {
+    (void)unused;
+    cluster_open(1);
+    deploy("web", 4, 1000, ANYWHERE, "");
+    rig.dead = 1;
+    assert_int_equal(rig_put(&rig, "web", 1,
+                             "{'stack':'s','stack_service':'web','command':'run','update':{'order':'stop-first'},"
+                             "'resources':'cpus:0.1;mem:3500'}"),
+                     OUTCOME_OK);
+    rig_run(&rig, 1000);
+    rig.dead = 0;
+    rig_run(&rig, 30000);
+    assert_int_equal(service("web")->phase, SERVICE_STEADY);
+    assert_int_equal(service("web")->slot_count, 1);
+    assert_int_equal(service("web")->counts.ready, 1);
+    assert_int_equal(state_version(rig.w.state, first_slot("web")->version)->ordinal, 2);
+}
+
 static void a_global_service_and_a_large_one_get_room(void **unused) {
     (void)unused;
     cluster_open(1);
@@ -393,6 +438,8 @@ int main(void) {
         TEST(a_global_service_goes_first_on_each_new_machine),
         TEST(a_rival_that_cannot_start_blocks_nobody),
         TEST(copies_make_room_without_an_outage_although_the_leader_keeps_changing),
+        TEST(a_server_without_a_port_moves_only_when_its_replacement_listens),
+        TEST(fewer_but_larger_copies_replace_those_of_a_full_cluster),
         TEST(a_global_service_and_a_large_one_get_room),
         TEST(an_update_gets_room_from_level_5_on),
         TEST(copies_with_state_or_a_fixed_address_stay),

@@ -298,39 +298,13 @@ static enum port_fact reported_fact; /* by the agent of each copy that runs */
 static uint64_t reported_task;
 static unsigned running_max;
 
-static void fact_report(const struct task *task, enum port_fact fact) {
-    Mesos__V1__Label label = MESOS__V1__LABEL__INIT, *list[] = {&label};
-    Mesos__V1__Labels labels = MESOS__V1__LABELS__INIT;
-    Mesos__V1__TaskID id = MESOS__V1__TASK_ID__INIT;
-    Mesos__V1__TaskStatus status = MESOS__V1__TASK_STATUS__INIT;
-    Conclave__Log__LaunchId launch = CONCLAVE__LOG__LAUNCH_ID__INIT;
-    uint8_t uuid[16] = {97}, packed[256];
-    store_u64(uuid + 8, rig.commands);
-    label.key = (char *)(fact == NO_REPORT ? "other" : port_fact_label(fact));
-    label.value = (char *)"1";
-    labels.labels = list;
-    labels.n_labels = 1;
-    id.value = task->id;
-    status.task_id = &id;
-    status.state = MESOS__V1__TASK_STATE__TASK_RUNNING;
-    status.labels = &labels;
-    launch.index = task->launch.index;
-    launch.n = task->launch.n;
-    launch.k = task->launch.k;
-    const ProtobufCBinaryData bytes = {protobuf_c_message_pack(&status.base, packed), packed};
-    (void)RIG_DO(&rig, task_report, .agent = task->agent,
-                 .framework_id = state_framework(rig.w.state, task->framework)->id, .task_id = task->id,
-                 .launch = &launch, .state = TASK_RUNNING, .latest_state = TASK_RUNNING, .uuid = {sizeof uuid, uuid},
-                 .status = bytes, .has_healthy = true, .healthy = true);
-}
-
 /* Lets one tick pass, in which each new copy passes its health check and is reported with `reported_fact`. */
 static void tick(void) {
     rig_run(&rig, RIG_TICK_MS);
     for (const struct task *task;
          (task = state_task_next(rig.w.state, reported_task)) && task->state != TASK_STAGING;) {
         reported_task = task->number;
-        if (task->state == TASK_RUNNING) fact_report(task, reported_fact);
+        if (task->state == TASK_RUNNING) rig_port_fact(&rig, task, reported_fact);
     }
 }
 

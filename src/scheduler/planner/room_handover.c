@@ -7,6 +7,8 @@
 #include "scheduler/state/services/port_report.h"
 #include "scheduler/state/volumes/replicas.h"
 
+#define SOCKET_WAIT_MS 120000
+
 bool move_serves_failover(const struct state *state, const struct slot *moving) {
     const struct slot *waiting = state_slot(state, moving->room_for);
     const struct volume *volume = waiting && !waiting->old_task ? placement_home(state, waiting).volume : NULL;
@@ -19,6 +21,15 @@ static bool lacks_port(const struct state *state, const struct task *old, const 
     if (after.numbers[PORT_AWAITED]) return true;
     if (after.numbers[PORT_CLOSED] && after.numbers[PORT_CLOSED] != before.numbers[PORT_CLOSED]) return true;
     return after.numbers[PORT_UNOPENED] && !before.numbers[PORT_UNOPENED];
+}
+
+/* A server that declares no port shows only that it listens on some socket. An agent before 0.6.0 does not report
+ * that its copy has none, so this wait is limited. */
+static bool lacks_socket(const struct planner *p, const struct slot *slot) {
+    const struct state *state = p->view.state;
+    return p->now.cluster_ms < time_add(slot->ready_ms, SOCKET_WAIT_MS) &&
+           copy_port_report(state, state_task(state, slot->task)).numbers[PORT_NONE] &&
+           !copy_port_report(state, state_task(state, slot->old_task)).numbers[PORT_NONE];
 }
 
 static bool has_client(const struct state *state, const struct agent *agent, const struct task *server) {
@@ -51,5 +62,5 @@ bool room_handover_holds(struct planner *p, const struct slot *slot) {
         return false;
     const struct task *old = state_task(state, slot->old_task), *replacement = state_task(state, slot->task);
     return !p->view.linked(p->view.ctx, replacement->agent) || lacks_port(state, old, replacement) ||
-           router_is_disconnected(p, old);
+           lacks_socket(p, slot) || router_is_disconnected(p, old);
 }

@@ -7,6 +7,7 @@
 #include "scheduler/planner/private.h"
 #include "scheduler/state/services/service_steps.h"
 #include "scheduler/state/services/setup_steps.h"
+#include "wire/resources_reserved.h"
 
 #define PASS_SLOTS   1000 /* in one visit */
 #define SLOTS_PER_MS 50   /* the pause between two passes grows with the service */
@@ -43,14 +44,34 @@ static void remaining_count(struct planner *p, struct service_note *note, const 
     if (!copy && !pass->starved && parked(p, note, slot->number)) pass->starved = slot->number;
 }
 
+/* Whether the slot's next copy would fit if all surplus copies of its service left the machine. */
+static bool fits_without_surplus(struct planner *p, const struct slot *starved, const struct agent *agent) {
+    const struct state *state = p->view.state;
+    const struct service *service = state_service(state, starved->service);
+    struct resources room = {0};
+    agent_free_resources(agent, &room);
+    for (const struct task *task = agent_task_first(agent); task; task = agent_task_after(agent, task), p->work--) {
+        const struct slot *slot = task->in_slot && task->holds ? state_slot_of_task(state, task->number) : NULL;
+        if (!slot || slot->service != service->number || slot_position(slot) <= service->count) continue;
+        struct resources held = task_resources(task);
+        (void)resources_add(&room, &held);
+        resources_done(&held);
+    }
+    resources_keep_for(&room, service_role(state, service));
+    const bool fits = !resources_need_short(&state_version(state, starved->version)->policy.need, &room);
+    resources_done(&room);
+    return fits;
+}
+
 static bool stands_in_way(struct planner *p, const struct task *copy, const struct slot *starved) {
     const struct state *state = p->view.state;
     if (!starved) return false;
     const struct agent *agent = state_agent(state, copy->agent);
     const struct home home = placement_home(state, starved);
     p->work -= WORK_MACHINE;
-    return (home.kind == HOME_ANY || home.agent == agent) &&
-           placement_of_slot(state, starved, agent, true, copy).misfit == MISFIT_NONE;
+    if (home.kind != HOME_ANY && home.agent != agent) return false;
+    const enum misfit misfit = placement_of_slot(state, starved, agent, true, copy).misfit;
+    return misfit == MISFIT_NONE || (misfit == MISFIT_FULL && fits_without_surplus(p, starved, agent));
 }
 
 static void surplus_count(struct planner *p, struct service_note *note, const struct slot *slot) {
