@@ -106,14 +106,15 @@ def test_the_proxy_hears_of_a_new_site_after_its_master_was_lost(hosts, user):
         lost.kill(signal.SIGCONT)
 
 
-def test_a_restart_orders_what_is_missing_and_nothing_else(hosts, user):
+def test_a_corrected_record_orders_what_is_missing_and_nothing_else(hosts, user):
     host = hosts.agents[0].host
     serial, _ = PEBBLE.visit(host, SHOP, "/large")
     user.until("conclave up -p late late/compose.yaml", "1 of 1")
     user.until("conclave logs proxy-traefik", f"Unable to obtain ACME certificate.*{LATE}")
     user.run("conclave proxy status", f"{LATE}.*wrong-name", status=2)
+    user.until(f"conclave site show {LATE}", re.escape(OUTSIDE))
     PEBBLE.names_point(dict.fromkeys((SHOP, LATE, BLOG), host))
-    user.run("conclave restart proxy-traefik", "1 of 1")
+    wait_until("the second certificate", PATIENCE, lambda: PEBBLE.issued() == 2, 0.3)
     assert "late-web.1" in PEBBLE.visit(host, LATE, "/cgi-bin/who")[1]
     assert PEBBLE.visit(host, SHOP, "/large")[0] == serial
     assert PEBBLE.issued() == 2

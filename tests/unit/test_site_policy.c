@@ -9,6 +9,7 @@
 #include "base/rng.h"
 #include "scheduler/sites/order_policy.h"
 #include "scheduler/sites/probes.h"
+#include "scheduler/sites/resolver_retry.h"
 #include "scheduler/sites/verdict.h"
 #include "scheduler/state/state_private.h"
 #include "state_world.h"
@@ -361,8 +362,33 @@ static void checks_avoid_local_addresses(void **state) {
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static unsigned resolver_retries(struct site_entry *site, uint64_t duration_ms, bool keeps_moving) {
+    struct resolver_retry retry = {0};
+    unsigned count = 0;
+    for (uint64_t ms = 1; ms < duration_ms; ms += MINUTE) {
+        site->findings.has_moved = keeps_moving;
+        count += resolver_retry_take(&retry, &f.table, ms);
+    }
+    return count;
+}
+
+static void the_single_proxy_retries_within_the_limit_on_failures(void **unused) {
+    (void)unused;
+    struct site_entry *site = site_add("a.example.com", "*", SITE_DNS(CLUSTER));
+    site->findings.served.is_known = true;
+    assert_int_equal(resolver_retries(site, HOUR, false), 2);
+    assert_int_equal(resolver_retries(site, DAY, false), 7);
+    assert_int_equal(resolver_retries(site, HOUR, true), 4);
+    site->findings.dns = SITE_DNS(ELSEWHERE);
+    assert_int_equal(resolver_retries(site, DAY, false), 0);
+    site->findings.dns = SITE_DNS(CLUSTER);
+    site->findings.served.expires_wall_ms = START + DAY;
+    assert_int_equal(resolver_retries(site, DAY, true), 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        TEST(the_single_proxy_retries_within_the_limit_on_failures),
         TEST(a_certificate_is_renewed_by_the_fraction_of_its_lifetime),
         TEST(an_alert_comes_when_a_quarter_of_the_lifetime_is_left),
         TEST(no_hour_has_more_than_five_failures_whatever_users_do),

@@ -42,7 +42,19 @@ void site_delivery_set_routes(struct site_delivery *d, const uint8_t *routes, si
     struct proxy_part *part = &d->parts[PROXY_FILE_ROUTES];
     buf_done(&part->text);
     buf_init(&part->text, PROXY_FILE_BYTES_MAX);
-    part->digest = len && buf_append(&part->text, routes, len) == 0 ? proxy_file_digest(&part->text) : 0;
+    if (len) (void)buf_append(&part->text, routes, len);
+    if (len && d->is_touched) (void)buf_append_byte(&part->text, '\n');
+    part->digest = len && !part->text.failed ? proxy_file_digest(&part->text) : 0;
+}
+
+void site_delivery_touch_routes(struct site_delivery *d) {
+    struct proxy_part *part = &d->parts[PROXY_FILE_ROUTES];
+    struct buf routes = part->text;
+    const size_t len = part->digest ? routes.len - d->is_touched : 0;
+    d->is_touched = !d->is_touched;
+    buf_init(&part->text, PROXY_FILE_BYTES_MAX);
+    site_delivery_set_routes(d, routes.data, len);
+    buf_done(&routes);
 }
 
 /* ---- the certificates ---- */

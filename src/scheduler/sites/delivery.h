@@ -14,10 +14,13 @@ struct site_delivery { /* private; begins as all zeros */
     struct buf next;            /* that part while it is assembled, over several ticks */
     uint64_t next_fingerprint, next_number;
     size_t next_count;
-    char *ca; /* of the cluster, or NULL */
+    bool is_touched; /* the routes end with an additional line break */
+    char *ca;        /* of the cluster, or NULL */
 };
 
 void site_delivery_set_routes(struct site_delivery *d, const uint8_t *routes, size_t len);
+/* Has the agents write the same routes as a new version of the file, which Traefik takes for a change. */
+void site_delivery_touch_routes(struct site_delivery *d);
 /* Call it after site_table_choose. */
 void site_delivery_follow(struct site_delivery *d, const struct site_context *c);
 void site_delivery_tick(struct site_delivery *d, const struct site_context *c);

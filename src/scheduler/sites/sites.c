@@ -14,6 +14,7 @@
 #include "scheduler/sites/checks.h"
 #include "scheduler/sites/delivery.h"
 #include "scheduler/sites/orders.h"
+#include "scheduler/sites/resolver_retry.h"
 #include "services/spec/proxy_labels.h"
 #include "wire/protobuf.h"
 
@@ -29,6 +30,7 @@ struct sites {
     struct site_checks checks;
     struct site_orders orders;
     struct site_delivery delivery;
+    struct resolver_retry retry;
 
     bool is_planned;
     struct arena plan_arena;
@@ -63,6 +65,8 @@ static void table_update(struct sites *s) {
     c->role_over_limit = s->context.plan ? s->context.plan->role_over_limit : NULL;
     c->awaits_keys = leader_current_for_ms(c->lead) < KEYS_ARRIVAL_MS && lacks_keys(c->lead);
     site_delivery_follow(&s->delivery, c);
+    if (c->delivery == PROXY_GETS_ROUTES && resolver_retry_take(&s->retry, &c->table, clock_mono_ms()))
+        site_delivery_touch_routes(&s->delivery);
     s->certificate_revision = state_certificate_revision(state);
     s->choice_ms = clock_mono_ms() + CHOICE_MS;
 }

@@ -75,6 +75,8 @@ static void own_proxy_advise(const struct judgement *j) {
     const char *proxy = j->circumstances->proxy;
     if (j->site->needs_update)
         SAY(j->verdict->next, "its labels are written for another Traefik: run conclave proxy up --update");
+    else if (points_away(&j->site->findings) && j->circumstances->delivery == PROXY_GETS_ROUTES)
+        SAY(j->verdict->next, "point the DNS record to the cluster; the certificate is then requested automatically");
     else if (points_away(&j->site->findings))
         SAY(j->verdict->next, "point the DNS record to the cluster, then run conclave restart %s", proxy);
     else
