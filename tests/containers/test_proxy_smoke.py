@@ -40,3 +40,10 @@ def test_the_proxy_serves_through_every_host_and_its_token_reads_the_routes():
 
         bed.cli("proxy", "status")
         assert f"{PROXY}: unchanged" in bed.text("proxy", "up")
+
+        bed.shell(PROXY, "echo kept >/acme/mark")
+        undo = bed.text("compose", "-p", "proxy", "down", "-v", "--yes")
+        assert "conclave volume restore proxy_certificates, and then conclave proxy up" in undo
+        bed.cli("volume", "restore", "proxy_certificates")
+        bed.cli("proxy", "up", "--image", image)
+        assert bed.shell(PROXY, "cat /acme/mark").stdout == "kept\n"

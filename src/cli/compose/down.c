@@ -15,6 +15,7 @@
 #include "cli/service/points/client.h"
 #include "cli/service/stack_client.h"
 #include "cli/volume/remove.h"
+#include "services/spec/authority.h"
 
 struct down {
     bool volumes, yes, remove_orphans;
@@ -121,7 +122,8 @@ static int nearby_file_read(struct compose *c) {
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-/* Secrets from files are deleted with their services, so the rollback has to upload them again. */
+/* Secrets from files are deleted with their services, so the rollback has to upload them again. The built-in
+ * proxy has no file. */
 static void undo_report(struct compose *c, const char *role, uint64_t trash_ms) {
     const struct stack_ref stack = {&c->client, c->client.stack, role};
     Conclave__Stacks__Rollback body = CONCLAVE__STACKS__ROLLBACK__INIT;
@@ -137,6 +139,13 @@ static void undo_report(struct compose *c, const char *role, uint64_t trash_ms) 
         needs_files |= !strcmp(plan->obstacles[i]->code, "missing_secret");
     const uint64_t history_ms = history->expires_wall_ms - MIN(history->expires_wall_ms, history->removed_wall_ms);
     const uint64_t until_ms = history->removed_wall_ms + MIN(history_ms, trash_ms);
+    if (needs_files && !c->project.path && !strcmp(stack.name, PROXY_STACK) && plan->n_volumes == 1) {
+        stack_report(
+            "to bring back the proxy with its certificates until %.16sZ, run: conclave volume restore %s%s, and "
+            "then conclave proxy up with your previous flags",
+            wall_text(until_ms, until), plan->volumes[0]->name, role_argument(&c->client, role));
+        return;
+    }
     stack_report("to bring back the stack with its data until %.16sZ, run: conclave stack rollback %s%s%s",
                  wall_text(until_ms, until), stack.name, role_argument(&c->client, role),
                  needs_files ? " --from-files" : "");
