@@ -3,6 +3,7 @@
 
 import argparse
 import contextlib
+import math
 import pathlib
 import sys
 import time
@@ -47,6 +48,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--seed", type=int, default=1, help="selects the calendar (default: 1)")
     parser.add_argument("--profile", choices=plan.PROFILES, default="year", help="(default: year)")
     parser.add_argument("--days", type=int, help="stop after this day, and save the run if days are left")
+    parser.add_argument("--minutes", type=float, default=math.inf, help="likewise, after the day on which they are up")
     parser.add_argument("--resume", action="store_true", help="continue the saved run of this seed and profile")
     names = [name for name in EVENTS if name not in plan.ENDINGS.values()]
     listing = f"run these events instead of the calendar: {', '.join(names)}"
@@ -107,13 +109,13 @@ def is_violated(record: Record, rule: str | None) -> bool:
     return any(one.rule == rule for one in record.violations)
 
 
-def live(site: Site, last_day: int, expected_rule: str | None) -> bool:
-    """Returns whether the run has reached the end of that day. A violation of the expected rule ends it early."""
+def live(site: Site, last_day: int, deadline: float, expected_rule: str | None) -> bool:
+    """Returns whether the run can continue. A violation of the expected rule ends it early."""
     life, record = Life(site), site.record
     try:
         with life.outsiders.active():
             life.begin()
-            while record.day < last_day:
+            while record.day < last_day and time.monotonic() < deadline:
                 life.next_day()
                 if is_violated(record, expected_rule):
                     return False
@@ -139,12 +141,13 @@ def main() -> int:
         print(*(f"day {one.day}: {one.name}" for one in record.calendar if one.day <= last_day), sep="\n")
         return 0
     need_root("year", "hosts of its own")
-    expected_rule = MUTANTS.get(options.mutant)
+    expected_rule, deadline = MUTANTS.get(options.mutant), time.monotonic() + 60 * options.minutes
     with running(options, record, state) as site:
-        if live(site, last_day, expected_rule) and options.days and last_day < profile.days:
+        can_continue = live(site, last_day, deadline, expected_rule)
+        if can_continue and record.day < (profile.days if options.days else last_day):
             site.evidence_save()
             saved.save(site, options.saved)
-            print(f"Saved after day {last_day}. Continue with --resume.")
+            print(f"Saved after day {record.day}. Continue with --resume.")
         for one in trends(record.samples):
             record.check(not one.grows, "growth", f"{one.gauge} of {one.owner}: from {one.before} to {one.after}")
         (site.where / "report").write_text(report.text(record) + "\n")
