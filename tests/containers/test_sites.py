@@ -92,6 +92,20 @@ def test_a_router_that_traefik_rejects_is_a_problem(bed):
     bed.until("the end of the alarm", lambda: "rejected.test" not in bed.text("status", status=None))
 
 
+def test_a_child_router_serves_and_a_misconfigured_one_is_a_problem(bed):
+    tree = {"parent.rule": "Host(`tree.test`)", "child.rule": "PathPrefix(`/child`)", "child.parentRefs": "parent"}
+    bed.up("tree", site_stack(tree))
+    bed.until("the child", lambda: visit(bed.hosts_of_proxy()[0], "tree.test", "/child")[0] == 200)
+    assert "set it on the parent" in bed.up("tree", site_stack(tree | {"child.tls": "true"}), status=1).stderr
+    bed.down("tree", "--detach")
+
+
+def test_a_udp_router_without_an_entry_point_raises_an_alarm(bed):
+    bed.up("dns", site_stack({"traefik.udp.routers.dns.entrypoints": "web"}), "--detach")
+    bed.until("the alarm", lambda: "rejected router dns of dns-web" in bed.text("status", status=None), pause=0.3)
+    bed.down("dns", "--detach")
+
+
 def test_a_name_gets_its_certificate_when_its_record_changes(bed):
     assert OUTSIDE in bed.problem("late.test", "SITE_NO_CERTIFICATE")["text"]
     assert "late.test" in bed.text("status")

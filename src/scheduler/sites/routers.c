@@ -46,10 +46,11 @@ void router_table_done(struct router_table *t) {
 }
 
 bool router_is_rejected(const struct router_entry *router) {
-    return router->failures >= ROUTER_FAILED_CHECKS && router->planned->serving;
+    return (router->planned->rejected || router->failures >= ROUTER_FAILED_CHECKS) && router->planned->serving;
 }
 
 bool router_is_undecided(const struct router_entry *router) {
+    if (router->planned->rejected) return false;
     return !router->was_chosen || (router->failures && router->failures < ROUTER_FAILED_CHECKS);
 }
 
@@ -63,7 +64,7 @@ size_t router_table_choose(struct router_table *t, uint32_t agent, struct router
         const bool is_urgent = router_is_undecided(router) && (!router->agent || router->agent == agent);
         const bool is_quiet = router->planned->tcp && router->was_loaded && !router->failures;
         const bool is_due = is_quiet ? is_tcp_due : i < ROUTERS_IN_TURN;
-        if (!is_urgent && !is_due) continue;
+        if (router->planned->rejected || (!is_urgent && !is_due)) continue;
         router->was_chosen = true;
         ret[count++] = router->planned;
     }

@@ -11,6 +11,7 @@
 
 #define NAME_MAX_BYTES 120
 #define KEY_MAX_BYTES  400
+#define ROOT_SETTINGS  "entryPoints tls observability"
 #define OWN_SERVICE    "default"
 #define PROTOCOLS      "http tcp udp"
 #define KINDS          "routers services middlewares"
@@ -249,6 +250,17 @@ static bool rule_check(struct proxy_set *set, struct proxy_object *router, const
     return false;
 }
 
+/* Traefik rejects a router with a parent if it has a setting that only the root of the tree may have. */
+static bool child_check(struct proxy_set *set, const struct proxy_object *router) {
+    if (!proxy_object_value(router, "parentRefs")) return true;
+    for (const struct proxy_setting *s = router->settings; s; s = s->next) {
+        if (is_off(s) || !proxy_word_among(s->label.setting, strcspn(s->label.setting, "."), ROOT_SETTINGS)) continue;
+        proxy_set_note(set, COSTS_TROUBLE, s->key, "is not allowed on a router with parentRefs: set it on the parent");
+        return false;
+    }
+    return true;
+}
+
 /* A router without a rule may be the mistyped name of another one. */
 static bool router_check(struct proxy_set *set, struct proxy_object *router) {
     const struct proxy_setting *rule = NULL;
@@ -260,7 +272,7 @@ static bool router_check(struct proxy_set *set, struct proxy_object *router) {
     CHECK(router->label.protocol);
     router->rule.wide = true;
     if (*router->label.protocol == 'u') return true;
-    if (rule) return rule_check(set, router, rule);
+    if (rule) return rule_check(set, router, rule) && child_check(set, router);
     bool guesses = proxy_set_may_guess(set);
     for (const struct proxy_object *o = set->objects; guesses && o < set->objects + set->object_count; o++)
         if (o != router && o->label.kind == PROXY_ROUTER)

@@ -67,6 +67,7 @@ static void router_append(struct planner *p, const struct proxy_object *router, 
     out.service = route->service;
     out.role = route->role;
     out.tcp = *router->label.protocol == 't';
+    out.has_rejected = out.rejected = *router->label.protocol == 'u';
     out.serving = route->serving;
     out.has_site = has_site;
     plan.routers = &list;
@@ -117,6 +118,29 @@ static void domains_add(struct planner *p, const struct proxy_object *router, Ro
     }
 }
 
+static bool has_udp_entry_point(const struct proxy_profile *profile, const struct proxy_object *router) {
+    static const struct proxy_field list = {.type = TYPE_TEXT, .is_list = true};
+    const char *names = proxy_object_value(router, "entryPoints");
+    for (size_t i = 0; !names && i < profile->entry_point_count; i++)
+        if (profile->entry_points[i].is_udp) return true;
+    for (struct proxy_span name = {0}; names && proxy_item_next(&list, names, &name);) {
+        const struct entry_point *e = profile_entry_point(profile, name);
+        if (e && e->is_udp) return true;
+    }
+    return false;
+}
+
+/* No request can check a UDP router, so the plan lists only those that the proxy has no entry point for. */
+static void udp_router_add(struct planner *p, const struct service *service, const struct proxy_object *router) {
+    Route route = CONCLAVE__SITE_WORK__PLAN__ROUTE__INIT;
+    if (!p->aliases.profile.entry_point_count || has_udp_entry_point(&p->aliases.profile, router)) return;
+    route.service = service->name;
+    route.role = (char *)service_role(p->state, service);
+    route.serving = !service->stopped && service->counts.ready > 0;
+    route.router = (hash64_of(service->name, strlen(service->name)) ^ hash64_of(router->key, strlen(router->key))) | 1;
+    router_append(p, router, &route, false);
+}
+
 static void on_router(void *ctx, const struct service *service, const struct proxy_object *router,
                       const struct router_reading *reading) {
     struct planner *p = ctx;
@@ -126,7 +150,8 @@ static void on_router(void *ctx, const struct service *service, const struct pro
     struct rule_host_walk walk = {.token.at = rule};
     struct proxy_urls urls;
     Route route = CONCLAVE__SITE_WORK__PLAN__ROUTE__INIT;
-    if (reading->is_redundant) return;
+    if (!reading) udp_router_add(p, service, router);
+    if (!reading || reading->is_redundant) return;
     urls.count = 0;
     proxy_urls_add(&urls, router);
     route.name = walk.name;

@@ -41,6 +41,7 @@ static void entry_point_read(struct proxy_profile *p, const char *name, const ch
     struct entry_point *e = &p->entry_points[i];
     e->has_tls |= !strncasecmp(setting, "HTTP_TLS", strlen("HTTP_TLS")) && proxy_bool(value) != 0;
     e->is_default |= !strcasecmp(setting, "ASDEFAULT") && proxy_bool(value) == 1;
+    e->is_udp |= !strcasecmp(setting, "ADDRESS") && strcasestr(value, "/udp");
     e->redirects |= !strcasecmp(setting, "HTTP_REDIRECTIONS_ENTRYPOINT_TO");
     if (!strcasecmp(setting, "HTTP_TLS_CERTRESOLVER") && !strcmp(name, ENTRY_POINT_HTTPS)) p->resolver = value;
 }

@@ -14,7 +14,7 @@
 
 struct entry_point {
     char name[PROFILE_NAME_BYTES];
-    bool has_tls, is_default, redirects;
+    bool has_tls, is_default, redirects, is_udp;
 };
 
 struct proxy_profile {

@@ -347,6 +347,8 @@ static void twin_add(struct settings *s, uint64_t id) {
 /* ---- one service ---- */
 
 static void object_add(struct settings *s) {
+    if (s->file && s->object->label.kind == PROXY_ROUTER && *s->object->label.protocol == 'u')
+        s->file->on_router(s->file->ctx, s->service, s->object, NULL);
     if (s->aliases && s->object->label.kind == PROXY_ROUTER && *s->object->label.protocol != 'u') {
         struct router_reading reading;
         aliases_read(s->aliases, s->site, s->object, &reading);

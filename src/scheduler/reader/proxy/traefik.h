@@ -14,7 +14,7 @@ void traefik_write(struct json_writer *w, const struct question *q, const struct
 
 struct traefik_file {
     struct aliases *aliases; /* has only its profile so far */
-    /* Is called for each HTTP and TCP router of the configuration. */
+    /* Is called for each router of the configuration. `reading` is NULL for a UDP router. */
     void (*on_router)(void *ctx, const struct service *service, const struct proxy_object *router,
                       const struct router_reading *reading);
     void *ctx;
