@@ -143,8 +143,10 @@ static bool head_fill(X509 *certificate, struct tls_validity validity, EVP_PKEY 
     bool good = number && BN_to_ASN1_INTEGER(number, X509_get_serialNumber(certificate));
     BN_free(number);
     time_t now = (time_t)(clock_wall_ms() / 1000) - (time_t)validity.age_s;
+    time_t begins = now - TLS_BACKDATE_S;
+    if (validity.begins_wall_s && validity.begins_wall_s < begins) begins = (time_t)validity.begins_wall_s;
     return good && X509_set_version(certificate, 2) == 1 && X509_set_pubkey(certificate, key) == 1 &&
-           X509_time_adj_ex(X509_getm_notBefore(certificate), 0, -TLS_BACKDATE_S, &now) &&
+           X509_time_adj_ex(X509_getm_notBefore(certificate), 0, 0, &begins) &&
            X509_time_adj_ex(X509_getm_notAfter(certificate), (int)(validity.seconds / DAY_S), validity.seconds % DAY_S,
                             &now) &&
            name_set(X509_get_subject_name(certificate), common);

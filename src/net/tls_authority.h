@@ -21,7 +21,8 @@ int tls_key_pair_make(struct tls_key_pair *ret, struct err *err);
 
 struct tls_validity {
     int64_t seconds;
-    int64_t age_s; /* it begins and ends so much earlier */
+    int64_t age_s;         /* it begins and ends so much earlier */
+    int64_t begins_wall_s; /* it begins no later than this; 0: no limit */
 };
 
 struct tls_subject {

@@ -455,6 +455,7 @@ static void master_keep_snapshot(struct master *m, uint64_t now_ms) {
 
 static void master_keep_certificate(struct master *m, uint64_t now_ms, bool now) {
     const char *names = m->parts.freshness.ever ? state_config(m->lead.state)->http_names : NULL;
+    m->parts.issuer.clock_agreed = replica_clock_agreed(m->lead.replica, clock_wall_ms());
     bool changed = issuer_tick(&m->parts.issuer, m->lead.config, names, now_ms, now);
     tls_poll(m->parts.tls, now_ms, now || changed);
 }

@@ -2,6 +2,9 @@
 """The clock of a master is wrong for a few seconds. Schedules resume when it is corrected."""
 
 import os
+import signal
+import ssl
+import subprocess
 import time
 from datetime import datetime, timedelta
 
@@ -122,3 +125,25 @@ def test_an_outvoted_leader_uses_the_time_of_the_majority():
         assert not is_future(bed.json("job", "ls")[0]["next_due_wall_ms"])
         dates = [datetime.fromisoformat(row["wall"]) for row in bed.json("log", "ls") if "wall" in row]
         assert not is_future(max(dates).timestamp() * 1000)
+
+
+def test_a_master_that_starts_in_the_future_keeps_a_certificate_that_the_others_accept() -> None:
+    bed = Testbed(isolate("test_clock_jump_start") / "c", masters=3, tls=True, master_flags=("--tls-lifetime", "40d"))
+    bed.cluster.hold_ca_key()
+
+    def days_left() -> float:
+        path = bed.cluster.certificates.directory / f"{late.name}.pem"
+        end = subprocess.check_output(["openssl", "x509", "-in", path, "-noout", "-enddate"], text=True)
+        return (ssl.cert_time_to_seconds(end.strip().partition("=")[2]) - time.time()) / 86400
+
+    with bed:
+        late = next(master for master in bed.masters if master is not until("a leader", bed.cluster.leader))
+        late.kill(signal.SIGHUP)
+        until("the certificate has that lifetime", lambda: 39 < days_left() < 41)
+        late.kill()
+        late.reap()
+        renewals = late.log.read_text().count("certificate_renewed")
+        faketime.clock_fake(late, AHEAD_S)
+        late.start()
+        until("it renews by both clocks", lambda: late.log.read_text().count("certificate_renewed") >= renewals + 2)
+        assert 39 < days_left() < 41

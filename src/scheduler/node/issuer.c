@@ -3,8 +3,10 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "net/ports.h"
 #include "net/tls_cert.h"
@@ -24,14 +26,24 @@ static void hosts_write(const struct master_config *c, const char *http_names, c
                    named ? machine.host : "", *http_names ? "," : "", http_names);
 }
 
-static bool certificate_serves(const struct tls_authority *ca, const char *path, const struct tls_subject *wanted,
-                               bool hosts_known) {
-    struct tls_cert_info have;
+/* A clock that no majority has confirmed may be far ahead. A certificate that is made by it keeps the start of the
+ * previous one, so that the other masters accept it in any case. Its age is then measured from its end. Once the clock
+ * is confirmed, a certificate that ends too late is replaced. */
+static bool is_due(const struct issuer *issuer, struct tls_cert_info have, int64_t lifetime_s) {
+    const int64_t made_s = have.ends_wall_s - lifetime_s;
+    if (issuer->clock_agreed) return tls_cert_due(&have) || made_s > (int64_t)(clock_wall_ms() / 1000) + TLS_BACKDATE_S;
+    if (made_s <= (int64_t)(clock_wall_ms() / 1000))
+        have.begins_wall_s = MAX(have.begins_wall_s, made_s - TLS_BACKDATE_S);
+    return tls_cert_due(&have);
+}
+
+static bool certificate_serves(const struct issuer *issuer, const struct tls_cert_info *have,
+                               const struct tls_subject *wanted, bool hosts_known) {
     char identity[TLS_URI_MAX];
-    return tls_cert_info(path, &have, NULL) == 0 && !tls_cert_due(&have) &&
-           tls_trust(ca->bundle, have.issuer) == ca->trust &&
-           !strcmp(have.identity, tls_identity_format(&wanted->identity, identity)) &&
-           (!hosts_known || !strcmp(have.hosts, wanted->hosts));
+    return !is_due(issuer, *have, wanted->validity.seconds) &&
+           tls_trust(issuer->ca->bundle, have->issuer) == issuer->ca->trust &&
+           !strcmp(have->identity, tls_identity_format(&wanted->identity, identity)) &&
+           (!hosts_known || !strcmp(have->hosts, wanted->hosts));
 }
 
 static int ca_read(struct issuer *issuer, const struct master_config *c, bool *ret_changed, struct err *err) {
@@ -53,7 +65,10 @@ static int look(struct issuer *issuer, const struct master_config *c, const char
     memcpy(self.identity.cluster_id, c->replica.cluster_id, sizeof self.identity.cluster_id);
     hosts_write(c, http_names ? http_names : "", hosts);
     int rc = ca_read(issuer, c, ret_changed, err);
-    if (rc || (!now && certificate_serves(issuer->ca, c->tls.cert, &self, http_names != NULL))) return rc;
+    struct tls_cert_info have;
+    const bool exists = tls_cert_info(c->tls.cert, &have, NULL) == 0;
+    if (rc || (!now && exists && certificate_serves(issuer, &have, &self, http_names != NULL))) return rc;
+    if (exists && !issuer->clock_agreed) self.validity.begins_wall_s = have.begins_wall_s;
     rc = tls_cert_issue(issuer->ca, &self, c->tls.cert, err);
     if (rc) return rc;
     log_event(LOG_INFO, "certificate_renewed", "file=%s hosts=%s", c->tls.cert, hosts);

@@ -13,6 +13,7 @@
 
 struct issuer {               /* begins as all zero */
     struct tls_authority *ca; /* NULL: this master has no key */
+    bool clock_agreed;        /* a majority of the voters has the same time; the owner sets it before each tick */
     uint64_t looked_ms;
     struct err failure; /* of the last look; code 0: none */
 };
