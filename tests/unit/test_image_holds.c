@@ -129,6 +129,20 @@ static void a_restarted_agent_holds_only_what_was_held(void **unused) {
     assert_false(is_locked("crashed"));
 }
 
+static void a_reboot_keeps_the_images_of_running_copies(void **unused) {
+    const struct image_needs copies = {.has_copies = true};
+    const int running = task_start("running", true), stopped = task_start("stopped", true);
+    (void)unused;
+    image_holds_scan(&f.holds, f.work_fd, copies, HOUR);
+    (void)close(stopped);
+    image_holds_scan(&f.holds, f.work_fd, copies, HOUR + MINUTE);
+    (void)close(running);
+    image_holds_done(&f.holds);
+    scan(MINUTE, false);
+    assert_true(is_locked("running"));
+    assert_false(is_locked("stopped"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -138,6 +152,7 @@ int main(void) {
         TEST(a_crash_during_a_pull_does_not_block_later_pulls),
         TEST(the_hold_outlasts_a_full_disk_but_not_a_day),
         TEST(a_restarted_agent_holds_only_what_was_held),
+        TEST(a_reboot_keeps_the_images_of_running_copies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

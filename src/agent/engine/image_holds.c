@@ -18,7 +18,7 @@
 #define REPLACEMENT_MS 60000
 #define RESTART_MS     600000   /* after a crash, or after the machine has room again */
 #define RESTART_MAX_MS 86400000 /* because the agent does not learn that a service was removed */
-#define HOLD_MARK      S_ISVTX  /* on the directory of a crashed copy's entry */
+#define HOLD_MARK      S_ISVTX  /* on the directory of an entry that the next agent is to hold */
 
 struct entry {
     struct flock range;
@@ -88,10 +88,11 @@ static void use_note(struct image_holds *h, int dir_fd, const char *name, bool h
     }
 }
 
-static void mark_update(const struct image_holds *h, int dir_fd, const char *name) {
+static void mark_update(const struct image_holds *h, int dir_fd, const char *name, bool has_copies) {
     const struct entry *e = entry_find(h, name);
+    const bool is_needed = e && (e->until_ms || (e->is_used && has_copies));
     struct stat st;
-    if (!entry_stat(dir_fd, name, &st) || (e && e->crashed_ms) == ((st.st_mode & HOLD_MARK) != 0)) return;
+    if (!entry_stat(dir_fd, name, &st) || is_needed == ((st.st_mode & HOLD_MARK) != 0)) return;
     if (fchmodat(dir_fd, name, (st.st_mode & ALLPERMS) ^ HOLD_MARK, 0) != 0)
         log_event(LOG_DEBUG, "image_hold_not_recorded", "entry=%s error=\"%s\"", name, strerror(errno));
 }
@@ -134,7 +135,7 @@ void image_holds_scan(struct image_holds *h, int work_fd, struct image_needs nee
     h->list.len = kept * sizeof(struct entry);
     rewinddir(dir);
     for (const struct dirent *entry; (entry = readdir(dir));)
-        mark_update(h, fd, entry->d_name);
+        mark_update(h, fd, entry->d_name, needs.has_copies);
     (void)closedir(dir);
     if (!kept) image_holds_done(h);
 }

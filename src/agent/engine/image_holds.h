@@ -6,7 +6,8 @@
  *   - A copy has crashed. It restarts after a delay, and on a full machine only when that has room again.
  *
  * Tasks do not record their entries of the cache, so a crashed copy's entries are those that fell out of use at about
- * that time. A bit in the mode of such an entry lets a restarted agent hold it again. Neither that bit nor a lock needs
+ * that time. A bit in the mode of such an entry lets a restarted agent hold it again. A reboot ends all copies and all
+ * locks at once, so the entries that are in use while copies run have the bit too. Neither that bit nor a lock needs
  * disk space. Only one thread may use the holds at a time. All times are monotonic. */
 #ifndef CONCLAVE_AGENT_ENGINE_IMAGE_HOLDS_H
 #define CONCLAVE_AGENT_ENGINE_IMAGE_HOLDS_H
@@ -25,9 +26,10 @@ struct image_holds { /* private; begins as all zeros */
 };
 
 struct image_needs {
-    bool is_full;   /* the machine starts no tasks */
-    bool of_copies; /* running copies may have to stop before their replacements start */
-    bool has_crash; /* a copy has crashed since shortly before the last scan */
+    bool is_full;    /* the machine starts no tasks */
+    bool has_copies; /* copies with images are running */
+    bool of_copies;  /* running copies may have to stop before their replacements start */
+    bool has_crash;  /* a copy has crashed since shortly before the last scan */
 };
 
 /* Notes which entries of the image cache are in use, and holds those that are needed. */

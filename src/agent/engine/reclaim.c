@@ -147,6 +147,7 @@ static void image_holds_follow(struct reclaim *r, const struct step *s) {
         if (task->copy && task->has_image && task->workload.state == WORKLOAD_RUNNING) sum += task->workload.up_ms + 1;
     }
     const struct image_needs needs = {.is_full = is_full(r, s) || room_full(r->room),
+                                      .has_copies = sum != 0,
                                       .of_copies = needs_image_holds(r, s),
                                       .has_crash =
                                           r->crashed_ms && r->measured_ms < r->crashed_ms + IMAGE_CRASH_WINDOW_MS};
