@@ -44,7 +44,9 @@ def bed():
     target = Directory(isolate("test_authority"))
     level = "--feature-level", "5"
     made = Testbed(target.where / "c", agents=2, tls=True, images=True, hosts=Namespaces, master_flags=level)
-    made.masters[0].arguments[:0] = ["env", f"PATH={fast_restic(target.where / 'bin')}:{os.environ['PATH']}"]
+    path = f"PATH={fast_restic(target.where / 'bin')}:{os.environ['PATH']}"
+    for node in *made.masters, *made.agents:
+        node.arguments[:0] = ["env", path]
     with made:
         for name, permissions in USERS.items():
             made.user(name, permissions)
@@ -414,7 +416,17 @@ def test_a_result_requires_a_stack_that_the_caller_may_run(bed):
     report(bed, "mallory", "red", "vault" + ESCAPES, status=400)
     report(bed, "mallory", "red/" + ESCAPES, "vault", status=400)
     report(bed, "mallory", "red", "vault", status=403)
-    report(bed, "carol", "red", "vault")
+    report(bed, "carol", "red", "vault", "broken")
+
+
+def test_a_tenant_cannot_report_a_pass_without_a_test(bed):
+    deploy(bed, "mallory", "mine", {"db": IDLE})
+    report(bed, "mallory", "red", "mine", "broken")
+    report(bed, "mallory", "red", "mine", status=409)
+    lease = {"protections": [{"volume": "", "enabled": False, "lease_ms": 3000}]}
+    bed.api("POST", "volume-protections?role=red&source=backup-test-0123abcd", lease, user="mallory", status=200)
+    report(bed, "mallory", "red", "mine", status=409)
+    assert last_test(bed, "mallory") == ("mine", "broken")
 
 
 def test_an_error_text_stays_text(bed):
@@ -429,24 +441,39 @@ def test_a_tenant_cannot_clear_another_roles_failure(bed, level):
     bed.raise_level(level)
     deploy(bed, "bob", "shop", {"db": IDLE})
     deploy(bed, "mallory", "mine", {"db": IDLE})
-    report(bed, "mallory", "red", "mine")
+    report(bed, "admin", "red", "mine")
     report(bed, "bob", "blue", "shop", "db is unhealthy")
     report(bed, "mallory", "red", "mine", "mine too")
     assert len(warnings(bed, "BACKUP_TEST_FAILED")) == (2 if level == 6 else 1)
-    report(bed, "mallory", "red", "mine")
+    if level == 6:
+        report(bed, "admin", "red", "mine")
     assert last_test(bed, "bob") == last_test(bed, "admin") == ("shop", "db is unhealthy")
     [warning] = warnings(bed, "BACKUP_TEST_FAILED")
     assert warning["next"].endswith("its user reported: db is unhealthy")
     assert b"\nconclave_backup_test_failed 1" in bed.api("GET", "/metrics/services").body
-    report(bed, "bob", "blue", "shop")
+    report(bed, "admin", "blue", "shop")
     assert not warnings(bed, "BACKUP_TEST_FAILED")
+
+
+def test_a_tenants_own_test_is_recorded(bed):
+    db = SERVER | {"volumes": ["rows:/data"], "network_mode": "none"}
+    migrate = db | {"command": "touch /data/schema", "restart": "no"}
+    services = {"db": db | {"depends_on": {"migrate": {"condition": "service_completed_successfully"}}}}
+    bed.up("real", {"services": services | {"migrate": migrate}, "volumes": {"rows": {}}}, "--role", "blue/real")
+    bed.user("tester", "run blue/real as root")
+    bed.cli("backup", "run")
+    bed.cli("backup", "test", "real", user="tester")
+    assert last_test(bed, "tester") == ("real", None)
+    report(bed, "tester", "blue/real", "real", status=409)
+    bed.down("real", "--role", "blue/real")
+    bed.cli("volume", "rm", "--purge", "real_rows", "--role", "blue/real")
 
 
 def test_each_stack_keeps_its_own_result_until_backups_are_disabled(bed):
     deploy(bed, "bob", "shop", {"db": IDLE})
     deploy(bed, "mallory", "mine", {"db": IDLE})
     report(bed, "mallory", "red", "mine", "broken")
-    report(bed, "bob", "blue", "shop")
+    report(bed, "admin", "blue", "shop")
     assert (last_test(bed, "bob"), last_test(bed, "mallory")) == (("shop", None), ("mine", "broken"))
     bed.down("mine", "--role", "red", user="mallory")
     until("the warning ends with its stack", lambda: not warnings(bed, "BACKUP_TEST_FAILED"))

@@ -323,6 +323,13 @@ void serve_record_backup_test(struct call *call) {
         call_reply_text(call, err_http_status(err.code), err.text);
         return;
     }
+    /* An administrator may vouch for a test that ran elsewhere, such as a rehearsal. */
+    if (!body->error && !caller_may(call->caller, RIGHT_ADMIN) &&
+        !restore_test_is_evident(call->lead->state, body->role, body->stack)) {
+        call_reply_format(call, 409, "No healthy test stack runs on the backups of %s: run conclave backup test %s",
+                          body->stack, body->stack);
+        return;
+    }
     if (body->error) text_plain(body->error);
     const struct command *command = COMMAND(backup_tested, .role = body->role, .stack = body->stack,
                                             .duration_ms = body->duration_ms, .error = body->error);

@@ -3,8 +3,14 @@
 
 #include <string.h>
 
-#include "scheduler/state/backups/backups.h"
+#include "scheduler/state/backups/backup_status.h"
+#include "scheduler/state/points/point_origin.h"
+#include "scheduler/state/points/protections.h"
+#include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/sight.h"
+#include "services/spec/backup_test.h"
+
+#define CONCURRENT_TESTS_MAX VOLUME_JOBS_OF_ROLE_MAX /* that one request examines */
 
 const struct stack_record *restore_test_record(const struct state *state, const char *role, const char *stack) {
     return state_config(state)->level >= RESTORE_TESTS_LEVEL ? state_stack(state, role, stack) : NULL;
@@ -19,6 +25,63 @@ const struct service *tested_service_after(const struct state *state, const char
     }
     return NULL;
 }
+
+/* ---- evidence ---- */
+
+/* Returns the volume of the temporary stack that was restored from a backup of this name, or NULL. */
+static const char *restored_name(const struct state *state, const struct protection *lease, const char *name) {
+    for (const struct volume_job *job = NULL; (job = state_volume_job_next(state, job ? job->number : 0));) {
+        if (job->phase != VOLUME_JOB_DONE || strcmp(job->role, lease->role) != 0) continue;
+        const struct volume_job_item *item = volume_job_item(state, job, 0);
+        if (!item || strncmp(item->name, lease->stack, strlen(lease->stack)) != 0) continue;
+        if (volume_job_reads_backups(state, job) && !strcmp(state_point(state, item->point)->name, name))
+            return item->name;
+    }
+    return NULL;
+}
+
+static bool is_written_by(const struct state *state, const char *role, const char *stack, const char *name) {
+    for (const struct service *s = NULL; (s = tested_service_after(state, role, stack, s));) {
+        const struct policy *policy = &state_version(state, s->version)->policy;
+        for (uint32_t i = 0; !s->job && i < policy->mount_count; i++)
+            if (policy->mounts[i].writes && !strcmp(policy->mounts[i].name, name)) return true;
+    }
+    return false;
+}
+
+static bool services_are_healthy(const struct state *state, const struct protection *lease) {
+    for (const struct service *s = NULL; (s = tested_service_after(state, lease->role, lease->stack, s));) {
+        const struct slot *slot = service_slot_after(s, NULL);
+        if (!slot || (slot->result != SLOT_FINISHED && !copy_ready(state, slot->task, slot->version))) return false;
+    }
+    return true;
+}
+
+static bool has_tested(const struct state *state, const struct protection *lease, const char *stack) {
+    bool has_restored = false;
+    for (const struct volume *v = NULL; (v = state_volume_next(state, v ? v->number : 0));) {
+        if (!volume_current(v) || strcmp(v->role, lease->role) != 0 || !volume_backup(state, v)) continue;
+        const bool is_own = !strcmp(volume_stack_name(v), stack);
+        if (!is_own && !is_written_by(state, v->role, stack, v->name)) continue;
+        const char *restored = restored_name(state, lease, v->name);
+        has_restored |= restored != NULL;
+        if (!is_own || !volume_is_backed_up(state, v) || !is_written_by(state, v->role, stack, v->name)) continue;
+        if (!restored || !is_written_by(state, v->role, lease->stack, restored)) return false;
+    }
+    return has_restored && services_are_healthy(state, lease);
+}
+
+bool restore_test_is_evident(const struct state *state, const char *role, const char *stack) {
+    unsigned count = 0;
+    for (const struct protection *p = NULL; (p = state_protection_next(state, p ? p->number : 0));) {
+        if (!p->lease_ms || !is_backup_test_stack(p->stack) || strcmp(p->role, role) != 0) continue;
+        if (++count > CONCURRENT_TESTS_MAX) break;
+        if (has_tested(state, p, stack)) return true;
+    }
+    return false;
+}
+
+/* ---- results ---- */
 
 bool restore_test_shared(const struct state *state, struct restore_test *ret) {
     const struct backup_target *t = state_backup_target(state);

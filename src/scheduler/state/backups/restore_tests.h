@@ -24,6 +24,10 @@ const struct stack_record *restore_test_record(const struct state *state, const 
 const struct service *tested_service_after(const struct state *state, const char *role, const char *stack,
                                            const struct service *service);
 
+/* Whether the state shows a passed test of the stack now: a temporary stack has restored the backups of the volumes
+ * that the stack writes, and its services are healthy on them. */
+bool restore_test_is_evident(const struct state *state, const char *role, const char *stack);
+
 /* These omit the failures of removed stacks, which no further test could clear. Each returns whether it found one. */
 bool restore_test_shared(const struct state *state, struct restore_test *ret);
 /* Walks all results. *test begins as all zero. */
