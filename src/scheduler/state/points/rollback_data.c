@@ -203,11 +203,44 @@ static const struct point *trashed_before(const struct wanted *w, const struct p
     return best;
 }
 
+/* Returns the newest snapshot or backup of a later volume that took the place of the trashed one, or NULL. That
+ * volume's own trash entry is gone, or it would have been found first. */
+static const struct point *successor_data(const struct wanted *w, const struct point *trashed) {
+    const struct point *best = NULL;
+    if (state_config(w->state)->level < SKIPPED_DATA_LEVEL) return NULL;
+    for (const struct point *p = NULL; (p = point_of_name_after(w->state, w->role, w->name, p));) {
+        if (p->kind != POINT_KIND(SNAPSHOT) && !point_is_backup(p)) continue;
+        if (p->removing || p->cause == POINT_CAUSE(EXPORT) || uuid_same(p->mark, trashed->mark)) continue;
+        if (p->wall_ms <= trashed->wall_ms || point_volume(w->state, p)) continue;
+        if (point_writers_compare(p->writers, trashed->writers) == WRITERS_SIBLINGS) continue;
+        /* A backup has the same time as the snapshot that it was made from. */
+        if (!best || p->wall_ms > best->wall_ms || (p->wall_ms == best->wall_ms && point_is_backup(best))) best = p;
+    }
+    return best;
+}
+
+/* Returns false if the data is only in a backup, which a rollback cannot restore. */
+static bool newest_data_add(const struct wanted *w, const struct point *trashed, bool force, struct data_plan *plan) {
+    const struct point *newer = successor_data(w, trashed);
+    struct data_obstacle obstacle = {0};
+    if (!newer || !point_is_backup(newer)) {
+        if (!newer || fits_plan(plan, newer)) item_add(w->state, newer ? newer : trashed, force, plan);
+        return true;
+    }
+    (void)data_obstacle_set(&obstacle, "no_snapshot",
+                            "the latest data of volume %.80s is only in a backup: first run conclave volume restore "
+                            "%.80s --from " POINT_ID_FORMAT,
+                            w->name, w->name, newer->id);
+    obstacle_report(plan, force, &obstacle);
+    return false;
+}
+
 static void trashed_add(const struct wanted *w, bool force, struct data_plan *plan) {
     const struct point *p = NULL;
     for (unsigned n = 0; n <= VOLUME_JOB_ITEMS_MAX && !plan->obstacle.code && (p = trashed_before(w, p)); n++)
-        if (writers_are_wanted(w, p->writers) && fits_plan(plan, p) && !point_volume(w->state, p))
-            item_add(w->state, p, force, plan);
+        if (writers_are_wanted(w, p->writers) && fits_plan(plan, p) && !point_volume(w->state, p) &&
+            !newest_data_add(w, p, force, plan) && w->count <= 1)
+            return;
 }
 
 /* ---- the data that `down -v` took from a revision ---- */
