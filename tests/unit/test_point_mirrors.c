@@ -34,7 +34,8 @@ static struct arena arena;
 static struct disk disks[AGENTS + 1];
 static struct mirror_policy policy;
 static uint8_t mark[16];
-static uint64_t trash; /* the point that is a replica in the trash, or 0 */
+static uint64_t trash;     /* the point that is a replica in the trash, or 0 */
+static uint64_t discarded; /* the point with the writes that a choice has discarded, or 0 */
 
 static const struct state *state(void) {
     return rig.w.state;
@@ -89,7 +90,9 @@ static void report(uint32_t n) {
         p->mark = (ProtobufCBinaryData){sizeof mark, mark};
         p->bytes = POINT_BYTES;
         p->damaged = disk->damaged[id];
-        p->origin = &origin;
+        p->origin = id == discarded ? NULL : &origin;
+        if (id == discarded) p->kind = POINT_KIND(REPLACED);
+        if (id == discarded) p->cause = POINT_CAUSE(REMOVAL);
         p->has_mark = p->has_bytes = p->has_damaged = true;
         progress[id] = (Conclave__PointLink__MirrorProgress){.point = id, .error = disk->fails ? (char *)"full" : NULL};
         if (disk->has[id]) point_list[message.n_points++] = p;
@@ -188,7 +191,7 @@ static void deploy_replicated(void) {
 static int set_up(void **unused) {
     (void)unused;
     policy = (struct mirror_policy){.propose = propose, .machine_of = machine_of};
-    trash = 0;
+    trash = discarded = 0;
     arena_init(&arena, 256u << 20);
     rig_open(&rig, AGENTS, (struct make_amount){.cpus = 4, .mem = 4000});
     for (uint32_t n = 1; n <= AGENTS; n++) {
@@ -241,6 +244,16 @@ static void points_follow_the_replicas_of_a_removed_volume(void **unused) {
     disks[2].has[trash] = true;
     settle();
     assert_int_equal(machines_of(1), ON(1) | ON(2));
+}
+
+static void discarded_writes_get_a_mirror_beside_the_trash(void **unused) {
+    (void)unused;
+    trash = POINTS;
+    discarded = 1;
+    memset(mark, 1, sizeof mark);
+    disks[1].has[trash] = disks[2].has[discarded] = true;
+    settle();
+    assert_int_equal(machines_of(discarded), ON(1) | ON(2));
 }
 
 static void a_purge_lasts_until_every_machine_has_deleted_the_point(void **unused) {
@@ -334,6 +347,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(points_follow_the_sides_of_their_volume),
         TEST(points_follow_the_replicas_of_a_removed_volume),
+        TEST(discarded_writes_get_a_mirror_beside_the_trash),
         TEST(a_purge_lasts_until_every_machine_has_deleted_the_point),
         TEST(a_mirror_repairs_a_damaged_or_evicted_point_without_an_alert),
         TEST(an_only_copy_moves_to_a_machine_that_works),

@@ -260,6 +260,7 @@ static void a_purge_of_the_trash_spares_the_writes_that_a_choice_discarded(void 
     APPLY(volume_choose, .volume = rows()->number, .has_secondary = true, .secondary = true, .has_failed_epoch = true,
           .failed_epoch = view.epoch);
     volume_trash();
+    assert_true(replica_view_is_discarded(&view, first->uuid, removal_of(first, &view)->discard_epoch));
     trash_purge(second);
     assert_false(removal_of(first, &view)->purge);
 }

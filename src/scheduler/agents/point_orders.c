@@ -207,8 +207,10 @@ static void replica_removal_add(const struct ordering *o, const Conclave__Link__
         removal->origin = origin_make(o, v, NULL);
         removal_identify(o->state, v, removal);
     }
-    removal->has_discard_epoch = v && v->discard_epoch && v->disposal == DISPOSAL_TRASH;
-    removal->discard_epoch = v ? v->discard_epoch : 0;
+    if (v && v->disposal == DISPOSAL_TRASH) removal->discard_epoch = v->discard_epoch;
+    if (!v && !removal->purge && order.view.origin == state_origin(o->state))
+        removal->discard_epoch = timeline_discard_epoch(o->state, order.view.mark);
+    removal->has_discard_epoch = removal->discard_epoch != 0;
     APPEND(o, o->orders, removals, removal);
 }
 

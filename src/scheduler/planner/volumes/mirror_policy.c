@@ -142,10 +142,12 @@ static bool side_plan(const struct review *r, const uint8_t machine[16]) {
            step_propose(r, MIRROR_STEP(ADD), machine);
 }
 
-/* The points of a removed volume stay as redundant as its replicas in the trash. */
+/* The points of a removed volume stay as redundant as its replicas in the trash. The entry has no mirror if the other
+ * replica was discarded, and the discarded writes are then the points that need one. */
 static bool trash_sides_plan(const struct review *r) {
+    if (side_plan(r, r->trash->home)) return true;
     for (const struct mirror *m = NULL; (m = point_mirror_after(r->state, r->trash, m));)
-        if (mirror_has_data(r->state, m) && (side_plan(r, r->trash->home) || side_plan(r, m->home))) return true;
+        if (mirror_has_data(r->state, m) && side_plan(r, m->home)) return true;
     return false;
 }
 
@@ -234,7 +236,7 @@ bool mirror_policy_run(struct mirror_policy *policy, const struct state *state) 
         const struct volume *volume = may_be_replicated ? point_mirrored_volume(state, point) : NULL;
         if (may_be_replicated) work -= (int)family->count;
         const struct point *trash = volume ? NULL : point_mirrored_trash(state, point);
-        if (!volume && point->replicated_bytes) work -= TRASH_WORK;
+        if (!volume && point_is_of_replicated_volume(point)) work -= TRASH_WORK;
         (void)point_review(&(struct review){policy, state, point, point_agent(state, point), volume, trash, &work});
     }
     return policy->last_point != 0;

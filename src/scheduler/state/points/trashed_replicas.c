@@ -19,8 +19,14 @@ const struct point *trashed_replica_of(const struct state *state, const char *ro
     return newest;
 }
 
+/* The writes that a choice has discarded have no origin, and therefore no `replicated_bytes`. */
+bool point_is_of_replicated_volume(const struct point *p) {
+    return p->replicated_bytes || (p->kind == POINT_KIND(REPLACED) && p->cause == POINT_CAUSE(REMOVAL));
+}
+
 const struct point *point_mirrored_trash(const struct state *state, const struct point *point) {
-    if (!point->replicated_bytes || point_is_backup(point) || point->kind == POINT_KIND(TRASH)) return NULL;
+    if (!point_is_of_replicated_volume(point) || point_is_backup(point) || point->kind == POINT_KIND(TRASH))
+        return NULL;
     if (point->cause == POINT_CAUSE(EXPORT)) return NULL;
     const struct point *trash = trashed_replica_of(state, point->role, point->name, point->mark);
     return trash && point_is_usable(trash) ? trash : NULL;

@@ -13,6 +13,7 @@ bool point_is_trashed_replica(const struct point *point);
 /* Returns the newest such point of the volume with this mark, or NULL. */
 const struct point *trashed_replica_of(const struct state *state, const char *role, const char *name,
                                        const uint8_t mark[16]);
+bool point_is_of_replicated_volume(const struct point *point);
 /* For a snapshot or replaced data of a replicated volume that was removed: returns the usable trash entry on whose
  * machines the point belongs, or NULL. */
 const struct point *point_mirrored_trash(const struct state *state, const struct point *point);
