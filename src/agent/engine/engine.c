@@ -545,9 +545,12 @@ void engine_halt(struct engine *e, enum halt halt, bool drains) {
             lifecycle_halt(e->lifecycle, task, halt, UINT64_MAX, drains);
 }
 
-void engine_report_again(struct engine *e) {
-    for (struct instance *task = NULL; (task = task_table_next(e->tasks, task));)
-        if (!engine_task_busy(task)) reporter_repeat(e->reporter, task);
+void engine_report_again(struct engine *e, bool only_healthy_copies) {
+    for (struct instance *task = NULL; (task = task_table_next(e->tasks, task));) {
+        if (engine_task_busy(task)) continue;
+        if (!only_healthy_copies || (task->copy && task->updates.acked.health == HEALTH_GOOD))
+            reporter_repeat(e->reporter, task);
+    }
 }
 
 /* ---- what is known ---- */

@@ -117,7 +117,7 @@ void engine_master_disk_set(struct engine *e, uint64_t bytes);
 /* A new leader has sent its Welcome: the first update of every task is due again. */
 void engine_report_all(struct engine *e);
 /* Sends the last acknowledged updates again. A restored cluster has forgotten those since its back-up. */
-void engine_report_again(struct engine *e);
+void engine_report_again(struct engine *e, bool only_healthy_copies);
 
 /* The digest of link.proto, over the tasks that have sent updates and have had all of them acknowledged. */
 struct hash128 engine_digest(const struct engine *e);

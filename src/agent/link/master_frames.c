@@ -258,7 +258,8 @@ static void welcome_save(struct master_link *m, const Conclave__Link__Welcome *w
     http_masters_take(m, w->http_masters, w->n_http_masters);
     if (m->options.on_accepted) m->options.on_accepted(m->options.ctx, &master);
     level_take(m, w);
-    m->options.on_welcome(m->options.ctx, w->rolled_back);
+    const enum lost_reports lost = w->awaits_health ? LOST_HEALTH : LOST_NONE;
+    m->options.on_welcome(m->options.ctx, w->rolled_back ? LOST_ANY : lost);
 }
 
 static void welcome_deliver(struct master_link *m, const struct inbox_event *event) {

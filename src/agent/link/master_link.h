@@ -34,6 +34,12 @@
 
 struct master_link;
 
+enum lost_reports { /* that the masters have acknowledged, and may no longer have */
+                    LOST_NONE,
+                    LOST_HEALTH, /* they know an unhealthy copy; a rollback of a few seconds leaves no other sign */
+                    LOST_ANY     /* they have lost entries that this agent has seen */
+};
+
 struct master_link_options {
     struct net *net;
     struct store *store;           /* fence and agent id are read and written there */
@@ -55,9 +61,8 @@ struct master_link_options {
     void (*on_linked)(void *ctx, bool linked);
     /* Sees each frame before on_order. Returns true if nothing is left to do for on_order. May be NULL. */
     bool (*on_urgent)(void *ctx, uint16_t type, const uint8_t *payload, size_t len);
-    /* A leader has us; its fence is on disk. `rolled_back`: the masters have lost entries that this agent has seen. */
-    void (*on_welcome)(void *ctx, bool rolled_back);
-    void (*on_lost)(void *ctx); /* The link to that leader has ended. */
+    void (*on_welcome)(void *ctx, enum lost_reports lost); /* a leader has us; its fence is on disk */
+    void (*on_lost)(void *ctx);                            /* The link to that leader has ended. */
     /* A leader has accepted the agent on a link to this numeric address. It precedes on_level. May be NULL. */
     void (*on_accepted)(void *ctx, const struct address *master);
     /* Another process has this agent's identity. `is_clone`: the leader says that it is on another machine, which

@@ -69,13 +69,14 @@ static bool on_urgent(void *ctx, uint16_t type, const uint8_t *payload, size_t l
     return true;
 }
 
-static void on_welcome(void *ctx, bool rolled_back) {
+static void on_welcome(void *ctx, enum lost_reports lost) {
     struct uplink *u = ctx;
     const struct fence *fence = &u->options.store->fence;
     engine_report_all(u->engine);
     if (!u->closing) restarts_welcome(u->masters, u->engine);
     renewal_welcome(&u->renewal);
-    if (rolled_back || u->incarnation != fence->incarnation) engine_report_again(u->engine);
+    if (u->incarnation != fence->incarnation) lost = LOST_ANY;
+    if (lost != LOST_NONE) engine_report_again(u->engine, lost == LOST_HEALTH);
     u->incarnation = fence->incarnation;
 }
 

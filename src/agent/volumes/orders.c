@@ -6,7 +6,9 @@
 #include <string.h>
 
 #include "agent/volumes/points_private.h"
+#include "agent/volumes/removals.h"
 #include "base/log.h"
+#include "base/rng.h"
 #include "wire/protobuf.h"
 
 #define ARENA_BYTES_MAX (8u << 20)
@@ -36,8 +38,24 @@ static int seal(struct order *o, struct err *err) {
     return 0;
 }
 
+/* A mark of its own shows the masters that the directory is not the volume that they are removing. */
+static int newer_directory_keep(struct order *o, struct err *err) {
+    uint8_t id[16];
+    random_bytes(id, sizeof id);
+    struct volume_mark mark = volume_mark_of(o->volume, MARK_KEPT, id, 0);
+    int rc = volume_mark_give(&o->volume->place, &mark, err);
+    if (rc) return rc;
+    log_event(LOG_WARN, "volume_removal_repeated", "directory=%s it is newer than the removed volume, so it is kept",
+              o->volume->place.directory);
+    o->done = true;
+    return 0;
+}
+
 static int discard(struct volumes *v, struct order *o, struct err *err) {
     struct volume *volume = o->volume;
+    const int meta_fd = v->options.store->meta_fd;
+    if (volume_condition(&volume->state) == FOUND(PLAIN) && removals_have(meta_fd, o->is->mark.data, o->is->generation))
+        return newer_directory_keep(o, err);
     o->done = !volume_needs_removal(&volume->state, o->is->mark.data, o->is->generation);
     if (o->done || volume_in_use(volume) || volume->senders || volume->load || volume_arrives(volume) ||
         order_find(v, volume, ORDER(SERVE)))
@@ -45,6 +63,7 @@ static int discard(struct volumes *v, struct order *o, struct err *err) {
     int rc = trash_volume(volume, o->is->mark.data, err);
     v->deletion_waits = true;
     if (rc) return rc;
+    removals_add(meta_fd, o->is->mark.data, o->is->generation);
     log_event(LOG_INFO, "volume_removed", "directory=%s", volume->place.directory);
     o->done = true;
     return 0;

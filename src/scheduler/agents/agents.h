@@ -61,6 +61,8 @@ void agents_blocks_changed(struct agents *a, uint32_t agent);
 uint64_t agents_network_bytes_sent(const struct agents *a);
 /* Whether a reachable agent may have volumes that the state lacks: after a restore, or when the level was raised. */
 bool agents_volumes_unknown(struct agents *a);
+/* Whether the masters were just rolled back, and an absent agent may have volumes from after the snapshot. */
+bool agents_may_have_lost_volumes(struct agents *a);
 /* What the leader knows about the sides of replicated volumes (planner/replica_plan.h). */
 struct replica_scene agents_replica_scene(struct agents *a);
 /* The images that agents are to pull in advance (planner/prepulls.h). The table is emptied for each term. */

@@ -142,6 +142,7 @@ struct link_replicas { /* of replicas.c: the sides in its last VOLUMES frame */
 struct agents_rollback { /* of rollback.c, for one term: the most recent detection */
     uint64_t until_ms;   /* monotonic time at which it expires; 0: there is none */
     char host[64];
+    uint32_t reported_to; /* the agents up to this number have reported their volumes */
 };
 
 struct agents_replicas { /* of replicas.c, for one term */

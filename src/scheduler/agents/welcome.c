@@ -129,6 +129,15 @@ static struct agents_masters *masters_now(struct agents *a) {
     return m;
 }
 
+static bool has_unhealthy_copy(const struct state *state, const struct agent *agent) {
+    for (const struct task *t = agent_task_first(agent); t; t = agent_task_after(agent, t)) {
+        if (!t->in_slot || t->healthy || t->state != TASK_RUNNING) continue;
+        const struct slot *slot = state_slot_of_task(state, t->number);
+        if (slot && slot->task == t->number && state_version(state, slot->version)->parsed->health) return true;
+    }
+    return false;
+}
+
 /* The Welcome also says what an agent must know of the cluster besides its orders. */
 static void welcome_send(struct agents *a, struct agent_link *l, const struct agent *agent) {
     Conclave__Link__Fence fence = agents_fence(a->lead);
@@ -140,6 +149,7 @@ static void welcome_send(struct agents *a, struct agent_link *l, const struct ag
     welcome.position = timeline_position_write(timeline_now(a->lead->state), &position);
     welcome.has_rolled_back = welcome.rolled_back = l->saw_lost_entries;
     l->saw_lost_entries = false;
+    welcome.has_awaits_health = welcome.awaits_health = has_unhealthy_copy(a->lead->state, agent);
     welcome.ping_ms = l->pings.known_ms;
     welcome.agent_timeout_ms = config->agent_timeout_ms;
     welcome.has_handles_stalls = welcome.handles_stalls = true;

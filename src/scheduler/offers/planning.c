@@ -122,6 +122,7 @@ static void time_tell(struct planning *p) {
         now.agents_return =
             leader_current_for_ms(p->lead) < AGENTS_RETURN_MS && agents_here_count(p->agents) < counts.agents_active;
         now.volumes_unknown = agents_volumes_unknown(p->agents);
+        now.volumes_lost = agents_may_have_lost_volumes(p->agents);
     }
     planner_time(p->planner, &now);
 }

@@ -75,6 +75,7 @@ struct planner_now {
     bool clock_agreed;    /* the wall clock agrees with the other masters'; otherwise no cron entry starts a run */
     bool agents_return;   /* agents are still reconnecting: copies wait, or the first agent would get them all */
     bool volumes_unknown; /* an agent has still to report its volumes, so no slot claims one */
+    bool volumes_lost;    /* the state may have lost volumes of an absent agent, so no slot creates an empty one */
 };
 
 struct planner *planner_new(const struct planner_view *view); /* never NULL */

@@ -164,7 +164,10 @@ static enum step launch_plan(struct visit *v, const struct slot *slot) {
     if (slot->old_task && slot_writes_alone(v->state, slot))
         return !slot->old_stop_ms && (home.kind == HOME_ANY || home_takes(v, slot, &home)) ? STEP_make_room : STEP_none;
     if (!home.claimed && (now->volumes_unknown || v->claims || v->note->claiming)) return STEP_none;
-    if (home.kind == HOME_ANY) return machine_await(v, slot, NULL);
+    if (home.kind == HOME_ANY) {
+        v->polls |= now->volumes_lost;
+        return now->volumes_lost ? STEP_none : machine_await(v, slot, NULL);
+    }
     v->polls |= stranded_help(v->planner, v->note, slot, &home);
     return home.kind == HOME_AT && home.agent ? machine_await(v, slot, home.agent) : STEP_none;
 }

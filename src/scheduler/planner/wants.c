@@ -232,6 +232,7 @@ static bool is_still_due(const struct want *w, const struct slot *slot, const st
     const struct home home = placement_home(p->view.state, slot);
     *ret_claims = home.kind == HOME_AT && !home.claimed;
     if (!home.claimed && (p->now.volumes_unknown || w->note->claiming)) return false;
+    if (home.kind == HOME_ANY && p->now.volumes_lost) return false;
     return w->pinned ? home.kind == HOME_AT && home.agent == agent : home.kind == HOME_ANY;
 }
 

@@ -88,8 +88,8 @@ static bool measure(void *ctx, struct host_meter *meter, struct host_use *ret) {
     return true;
 }
 
-static void on_welcome(void *ctx, bool rolled_back) {
-    (void)rolled_back;
+static void on_welcome(void *ctx, enum lost_reports lost) {
+    (void)lost;
     welcome_count++;
     welcomed_ms = now_ms();
     tasks_report_again(ctx);
