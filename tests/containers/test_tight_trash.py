@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Restore points that a small disk cannot keep: they move to another machine, or yield to their successor."""
 
+import contextlib
 import json
 import re
 import shutil
@@ -91,6 +92,46 @@ def test_the_trash_moves_away_and_its_undo_returns_to_the_same_machine(bed):
     assert [copy["host"] for copy in bed.copies("roams-db")] == ["a1"]
     assert bed.shell("roams-db", "cat /data/word").stdout == "first\n"
     assert not alerts(bed, "roams")
+
+
+@pytest.mark.parametrize("bed", ["brimful"], indirect=True)
+def test_a_volume_that_is_removed_from_a_full_disk_moves_away(bed: Testbed) -> None:
+    up_on_small_disk(bed, "brimful", ANYWHERE)
+    load(bed, "brimful", "first", 20)
+    until("the reserve", lambda: len(list(bed.agents[0].dir.glob("volumes/.reserve-*"))) == 24)
+    bed.down("brimful")
+    ballast = bed.agents[0].dir / "ballast"
+    try:
+        with ballast.open("wb", buffering=0) as file:
+
+            def fill() -> bool:
+                with contextlib.suppress(OSError):
+                    while file.write(bytes(1 << 16)):
+                        pass
+                return any(row.get("disk_full") for row in bed.get("volumes")["volumes"])
+
+            until("the disk is full", fill)
+            fill()
+        assert "another machine" in bed.text("volume", "rm", "brimful_rows")
+        until("the trash has moved", lambda: has_moved(bed, "brimful"))
+    finally:
+        ballast.unlink()
+    until("the disk has space", lambda: "AGENT_DISK_FULL" not in bed.text("status", status=None))
+    bed.cli("stack", "rollback", "brimful")
+    assert bed.shell("brimful-db", "cat /data/word").stdout == "first\n"
+
+
+@pytest.mark.parametrize("bed", ["twice"], indirect=True)
+def test_a_rollback_prefers_a_newer_snapshot_to_an_earlier_volume(bed: Testbed) -> None:
+    for word in "first", "second":
+        up(bed, "twice", ONLY_A1)
+        load(bed, "twice", word, 1)
+        snapshot(bed, "twice")
+        remove(bed, "twice")
+    latest = next(row for row in points(bed, "twice") if row["kind"] == "trash")
+    bed.cli("volume", "rm", "--purge", "twice_rows", "--point", latest["id"])
+    bed.cli("stack", "rollback", "twice")
+    assert bed.shell("twice-db", "cat /data/word").stdout == "second\n"
 
 
 @pytest.mark.parametrize("bed", ["nightly"], indirect=True)

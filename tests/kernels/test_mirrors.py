@@ -47,5 +47,5 @@ def test_a_bad_migration_is_undone_after_the_primary_has_died(bed):
     sides(bed)
     bed.down("app")
     bed.cli("volume", "rm", "--purge", VOLUME)
-    files = f"find {primary.work_dir}/volumes -type f ! -name .locks"
+    files = f"find {primary.work_dir}/volumes -type f ! -name .locks ! -name '.reserve-*'"
     until("the purge has deleted all mirrors", lambda: not primary.run(files) + secondary.run(files))

@@ -135,7 +135,7 @@ def test_failovers_and_conversions(bed):
 
     bed.down("app")
     bed.cli("volume", "rm", "--purge", VOLUME)
-    files = f"find {first.work_dir}/volumes {first.work_dir}/replicas -type f ! -name .locks"
+    files = f"find {first.work_dir}/volumes {first.work_dir}/replicas -type f ! -name .locks ! -name '.reserve-*'"
     until("the purge has deleted all files", lambda: not first.run(files) + second.run(files))
 
 

@@ -54,12 +54,12 @@ const FORMS = {
   Delete: (volume) => ({
     danger: true,
     done: (/** @type {{trash_ms?: number, disk_full?: boolean}} */ { trash_ms: ms, disk_full: full }) => {
-      if (full) return `${volume.name} is unlikely to remain in the trash, because its disk is full.`;
+      if (full) return `${volume.name} stays in the trash only if another machine can take it.`;
       return ms ? `${volume.name} goes to the trash for up to ${duration(ms)}.` : `${volume.name} is being deleted.`;
     },
     text: volume.disk_full
-      ? `The disk of ${volume.machine} is full, so its trash is emptied within seconds. `
-        + `Expect to lose the volume's data (${bytes(volume.bytes)}) permanently.`
+      ? `The disk of ${volume.machine} is full, so the volume moves to the trash of another machine. `
+        + `If none can take its data (${bytes(volume.bytes)}), that is deleted permanently.`
       : `The volume (${bytes(volume.bytes)}) goes to the trash, and is then listed under restore points. `
         + 'If the trash is turned off or the cluster is not fully upgraded, its files are deleted permanently.',
     act: () => change('DELETE', `volumes/${volume.number}`),

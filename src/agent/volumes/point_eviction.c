@@ -120,7 +120,7 @@ static bool is_evictable(const struct volumes *v, const struct stored_point *poi
     struct stored_point unmeasured = *point;
     unmeasured.pins -= point == v->points->measuring; /* A measurement can be stopped. */
     unmeasured.pins -= point->weak_pins;
-    if (points_is_in_use(v, &unmeasured)) return false;
+    if (points_is_in_use(v, &unmeasured) || point_awaits_rescue(point)) return false;
     if (demand->emergency) return true;
     if (!v->points->orders && (!v->level || v->level >= POINTS_LEVEL)) return false;
     const struct point_facts facts = facts_of(v, point, demand);
@@ -321,6 +321,7 @@ static void spares_trim(struct volumes *v) {
 
 void point_eviction_run(struct volumes *v) {
     char notice[DISK_NOTICE_BYTES] = "";
+    point_rescues_run(v);
     growing_role_update(v, 0);
     (void)victim_evict(v, victim_find(v, &(struct point_demand){.emergency = true}, false).point);
     spares_trim(v);

@@ -5,13 +5,17 @@
 #include <sys/param.h>
 
 #include "agent/common/disk_room.h"
+#include "agent/task/room.h"
 #include "base/clock.h"
 
-#define TIGHT_SHARE  10   /* The disk is tight when less than this part of it is free, or twice its reserve. */
-#define NEWS_SHARE   8    /* A smaller change of the space is not worth a report. */
-#define DECISION_MS  1500 /* for the leader to order a move */
-#define MOVE_WAIT_MS 10000
-#define LEAVING_MAX  256
+#define TIGHT_SHARE     10   /* The disk is tight when less than this part of it is free, or twice its reserve. */
+#define NEWS_SHARE      8    /* A smaller change of the space is not worth a report. */
+#define DECISION_MS     1500 /* for the leader to order a move */
+#define MOVE_WAIT_MS    10000
+#define LEAVING_MAX     256
+#define RESCUE_ORDER_MS 10000   /* for the leader to learn of a removed volume, and to order its move */
+#define RESCUE_IDLE_MS  30000   /* for the other machine to begin a transfer, or to store its result */
+#define RESCUE_MAX_MS   3600000 /* because a transfer may fail again and again */
 
 static uint64_t tight_bytes(struct disk_room room) {
     return MAX(2 * room.reserve, room.total_bytes / TIGHT_SHARE);
@@ -63,6 +67,39 @@ bool predecessor_is_leaving(const struct volume *volume) {
     return clock_mono_ms() < point->loaded_ms + (is_moving ? MOVE_WAIT_MS : DECISION_MS);
 }
 
+void point_rescue_begin(struct stored_point *point, struct disk_room room, uint32_t level) {
+    const Conclave__Points__Point *m = point->metadata;
+    if (level && level < MIRRORS_LEVEL) return;
+    if (m->kind != CONCLAVE__POINTS__KIND__TRASH || !m->origin || point->is_image || point->is_sealed) return;
+    if (point->on_work_disk && (room.bytes < room.low || room.inodes < MIN(ROOM_INODES_FULL, room.total_inodes / 20)))
+        point->rescue_until_ms = point->loaded_ms + RESCUE_ORDER_MS;
+}
+
+bool point_awaits_rescue(const struct stored_point *point) {
+    return clock_mono_ms() < point->rescue_until_ms;
+}
+
+static bool is_stranded(const struct points *p, const struct stored_point *point) {
+    for (size_t i = 0; p->orders && i < p->orders->n_stranded; i++)
+        if (p->orders->stranded[i] == point->metadata->id) return true;
+    return false;
+}
+
+void point_rescues_run(struct volumes *v) {
+    const uint64_t now_ms = clock_mono_ms();
+    for (size_t i = 0; i < v->points->count; i++) {
+        struct stored_point *point = v->points->table[i];
+        if (is_stranded(v->points, point)) point->rescue_until_ms = 0;
+        if (!point_awaits_rescue(point)) continue;
+        uint64_t until_ms = point->rescue_until_ms;
+        if (!point->measured || point == v->points->measuring) until_ms = now_ms + RESCUE_ORDER_MS;
+        const bool is_ordered = order_mirrors_point(v, point->metadata->id);
+        if (point->weak_pins || (is_ordered && !point->is_rescue_ordered)) until_ms = now_ms + RESCUE_IDLE_MS;
+        point->is_rescue_ordered |= is_ordered;
+        point->rescue_until_ms = MIN(MAX(until_ms, point->rescue_until_ms), point->loaded_ms + RESCUE_MAX_MS);
+    }
+}
+
 /* Scheduled snapshots yield to a backup, and the points of a replicated volume belong on its two machines. */
 static bool blocks_backups(const struct stored_point *point) {
     const Conclave__Points__Point *m = point->metadata;
@@ -109,7 +146,8 @@ void point_space_describe(struct volumes *v, struct arena *arena, Conclave__Poin
     report->leaving = arena_alloc(arena, LEAVING_MAX * sizeof *report->leaving);
     for (size_t i = 0; report->leaving && i < p->count && report->n_leaving < LEAVING_MAX; i++) {
         const struct stored_point *point = p->table[i];
-        if (point->metadata->id == p->next_victim || crowds(point, room) || leaves_for_backups(p, i, shortfall))
+        if (point->metadata->id == p->next_victim || crowds(point, room) || point_awaits_rescue(point) ||
+            leaves_for_backups(p, i, shortfall))
             report->leaving[report->n_leaving++] = point->metadata->id;
     }
 }

@@ -14,6 +14,7 @@
 #include "agent/volumes/disk/replica_place.h"
 #include "agent/volumes/points_private.h"
 #include "agent/volumes/restore.h"
+#include "agent/volumes/point_space.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -137,6 +138,7 @@ static int point_load(struct volumes *v, int entry_fd, const char *path, uint64_
     point->on_work_disk = disk_is_same(entry_fd, v->options.store->work_fd);
     point->is_sealed = dir_has(entry_fd, POINT_MANIFEST);
     point->loaded_ms = clock_mono_ms();
+    point_rescue_begin(point, disk_room_of(entry_fd), v->level);
     point->measured = point->metadata->has_bytes;
     point->seen = true;
     return 0;

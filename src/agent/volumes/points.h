@@ -20,6 +20,8 @@ struct stored_point { /* valid until the event loop continues, or for as long as
     unsigned weak_pins; /* those of the pins that send a mirror, which an eviction interrupts */
     bool is_sealed;     /* its entry has a manifest, so it was copied and not renamed */
     uint64_t loaded_ms;
+    uint64_t rescue_until_ms; /* point_awaits_rescue; 0: it does not wait for a move */
+    bool is_rescue_ordered;
     struct arena arena;
 };
 

@@ -65,6 +65,8 @@ bool points_report(struct volumes *v);
 
 /* ---- trash.c ---- */
 
+/* Sets aside a little space for the trash entries of a full disk, unless that is done. */
+void trash_reserve_fill(struct volumes *v);
 /* Removes a local volume for an order with this mark. */
 int trash_volume(struct volume *volume, const uint8_t mark[16], struct err *err);
 /* As replicas_options.trash_describe. */

@@ -1,16 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Decides whether removed data is kept as a restore point. In doubt it is kept. */
 #include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include "agent/common/crash_point.h"
 #include "agent/common/disk_room.h"
+#include "agent/common/sealed.h"
+#include "agent/volumes/disk/directories.h"
 #include "agent/volumes/points_private.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/rng.h"
 
-#define FULL_DISK_WAIT_MS 10000 /* for the reclaimer to free the few blocks that an entry needs */
+#define RESERVE_FILES      24
+#define RESERVE_FILE_BYTES 16384
+#define RESERVE_STEP       6 /* files, which are enough for most entries */
 
 static const Conclave__PointLink__Removal *removal_find(const struct volumes *v, const Conclave__Points__Point *m,
                                                         const uint8_t mark[16]) {
@@ -59,14 +68,46 @@ static uint64_t notes_wall_ms(const struct volume_place *place) {
     return (uint64_t)st.st_mtim.tv_sec * 1000 + (uint64_t)st.st_mtim.tv_nsec / 1000000;
 }
 
-/* On a disk that stays completely full, the entry would be evicted at once, and the removal is the user's remedy. */
-static bool disk_stays_full(struct volume *volume, const struct err *err) {
-    uint64_t now_ms = clock_mono_ms();
-    if (!disk_room_lacked(err)) return false;
-    if (!volume->trash_full_ms) volume->trash_full_ms = now_ms;
-    return now_ms >= volume->trash_full_ms + FULL_DISK_WAIT_MS;
+/* ---- the reserve: files whose blocks and inodes let a completely full disk create trash entries ---- */
+
+static const char *reserve_name(unsigned i, char ret[32]) {
+    (void)snprintf(ret, 32, ".reserve-%u", i);
+    return ret;
 }
 
+void trash_reserve_fill(struct volumes *v) {
+    char name[32];
+    if (v->has_trash_reserve || !v->n) return;
+    int fd = dir_open(v->options.store->work_fd, VOLUMES_DIRECTORY);
+    const struct disk_room room = disk_room_of(fd);
+    uint8_t *bytes = NULL;
+    if (fd >= 0 && room.bytes > room.reserve && room.inodes >= room.total_inodes / 5)
+        bytes = malloc(RESERVE_FILE_BYTES);
+    if (bytes) random_bytes(bytes, RESERVE_FILE_BYTES); /* A file system may compress zeros. */
+    v->has_trash_reserve = bytes != NULL;
+    for (unsigned i = 0; v->has_trash_reserve && i < RESERVE_FILES; i++)
+        v->has_trash_reserve =
+            dir_has(fd, reserve_name(i, name)) || file_replace(fd, name, bytes, RESERVE_FILE_BYTES, false, NULL) == 0;
+    free(bytes);
+    dir_close(fd);
+}
+
+/* Frees a part of the reserve, because a writer may take what is left over. Returns false if it is used up. */
+static bool reserve_release(struct volumes *v) {
+    char name[32];
+    unsigned count = 0;
+    int fd = dir_open(v->options.store->work_fd, VOLUMES_DIRECTORY);
+    for (unsigned i = 0; fd >= 0 && i < RESERVE_FILES && count < RESERVE_STEP; i++)
+        if (dir_has(fd, reserve_name(i, name))) count += CRASH_POINT("trash reserve", unlinkat(fd, name, 0)) == 0;
+    if (count) (void)dir_sync(fd, ".", NULL); /* A journal frees blocks only at its commit. */
+    dir_close(fd);
+    v->has_trash_reserve = false;
+    return count > 0;
+}
+
+/* ---- removals ---- */
+
+/* If even the reserve does not suffice, the volume stays until there is space, or the user purges it. */
 int trash_volume(struct volume *volume, const uint8_t mark[16], struct err *err) {
     struct volumes *v = volume->owner;
     struct point_file file;
@@ -82,15 +123,14 @@ int trash_volume(struct volume *volume, const uint8_t mark[16], struct err *err)
     m.own_bytes = volume->bytes;
     file_make(&m, &file);
     int rc = volume_move_to_trash(&volume->place, &file, err);
-    points_scan(v, false);
-    if (rc == 0) {
-        log_event(LOG_INFO, "volume_trashed", "directory=%s point=" POINT_NAME_FORMAT, volume->place.directory, m.id);
-    } else if (disk_stays_full(volume, err)) {
-        log_event(LOG_WARN, "volume_not_trashed", "directory=%s the disk is full, so the data is deleted",
-                  volume->place.directory);
-        rc = volume_discard(&volume->place, err);
+    while (rc && disk_room_lacked(err) && dir_has(volume->place.work_fd, volume->place.directory) &&
+           reserve_release(v)) {
+        *err = (struct err){0};
+        rc = volume_move_to_trash(&volume->place, &file, err);
     }
-    if (rc == 0) volume->trash_full_ms = 0;
+    points_scan(v, false);
+    if (rc == 0)
+        log_event(LOG_INFO, "volume_trashed", "directory=%s point=" POINT_NAME_FORMAT, volume->place.directory, m.id);
     return rc;
 }
 

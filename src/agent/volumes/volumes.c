@@ -109,6 +109,7 @@ static void on_tick(uv_timer_t *timer) {
     point_orders_run(v);
     point_eviction_run(v);
     trash_watch_run(v->trash_watch);
+    trash_reserve_fill(v);
     snapshots_space_update(v);
     loads_reap(v);
     snapshots_run(v);

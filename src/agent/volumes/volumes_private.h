@@ -46,7 +46,6 @@ struct volume {
     bool measured;
     bool uncounted;          /* only inside volumes_service_bytes */
     uint64_t measure_ms;     /* when it is due */
-    uint64_t trash_full_ms;  /* since when a full disk has kept it out of the trash; or 0 */
     bool restore_unfinished; /* a recorded restore could not be completed; each scan retries */
 };
 
@@ -82,6 +81,7 @@ struct volumes {
     unsigned unfinished_restores;                                            /* volumes with `restore_unfinished` */
     bool deletion_waits;                                                     /* a discarded directory may exist */
     bool recovered; /* all tasks of an earlier agent have their claims */
+    bool has_trash_reserve;
     bool closing;
 };
 

@@ -55,8 +55,8 @@ static bool disk_is_full(struct service_client *c, const VolumeRow *v) {
 
 bool volume_full_disk_warn(struct service_client *c, const VolumeRow *v) {
     if (!disk_is_full(c, v)) return false;
-    stack_report("warning: the disk of %s is full, so its trash is emptied within seconds; expect to lose the data "
-                 "of %s permanently",
+    stack_report("warning: the disk of %s is full, so the data of %s moves to the trash of another machine; if none "
+                 "can take it, it is deleted permanently",
                  v->machine, v->name);
     return true;
 }
@@ -176,8 +176,8 @@ int volume_removal_report(struct service_client *c, const struct volume_removal 
         stack_report("note: %s does not go to the trash, because %s", v->name,
                      changed->no_trash ? changed->no_trash : "the masters run an older release");
     else if (removal->was_full || changed->disk_full)
-        stack_report("note: %s is unlikely to remain in the trash, because the disk of %s was full; see conclave "
-                     "volume history",
+        stack_report("note: %s stays in the trash only if another machine can take it, because the disk of %s was "
+                     "full; see conclave volume history",
                      v->name, v->machine);
     else if (trash_report(c, v, changed->trash_ms, removal->earlier, rc == 0) && ret_trash_ms)
         *ret_trash_ms = changed->trash_ms;

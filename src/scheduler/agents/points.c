@@ -19,6 +19,15 @@
 
 #define JOBS_PER_TICK 8
 #define POLICY_GAP_MS 500 /* between two complete scans */
+#define STRANDED_MAX  16  /* points that one list of orders examines */
+#define PASSWORDS_MAX 32
+#define PROPOSAL_MS   60000 /* for a job to appear in the state */
+
+struct restore_password {
+    uint64_t job; /* 0: the entry is free */
+    uint64_t set_ms;
+    char text[BACKUP_PASSWORD_BYTES];
+};
 
 struct agents_points {
     struct slab_table timers; /* struct volume_job_timer, by job number */
@@ -128,13 +137,29 @@ static bool repositories_add(const struct leader *lead, struct arena *arena, Con
     return !arena->error;
 }
 
+/* A full disk keeps a removed volume for its move, and must not wait if none is possible. */
+static void stranded_list(const struct agents *a, const struct agent *agent, uint64_t ret_ids[STRANDED_MAX],
+                          Conclave__PointLink__Orders *orders) {
+    const struct state *state = a->lead->state;
+    unsigned examined = 0;
+    orders->stranded = ret_ids;
+    for (const struct point *p = NULL;
+         a->points && examined < STRANDED_MAX && (p = point_of_agent_after(state, agent, p));) {
+        if (p->kind != POINT_KIND(TRASH) || !p->leaving) continue;
+        examined++;
+        if (mirror_policy_is_stranded(a->points->mirrors, state, p)) ret_ids[orders->n_stranded++] = p->id;
+    }
+}
+
 bool link_points_order(struct agents *a, struct agent_link *l, const Conclave__Link__VolumeOrders *volume_orders,
                        struct arena *arena) {
     if (!link_keeps_points(a, l)) return true;
     const struct volume_job_scene scene = agents_point_scene(a);
     Conclave__PointLink__Orders orders = CONCLAVE__POINT_LINK__ORDERS__INIT;
     Conclave__Link__Fence fence = agents_fence(a->lead);
+    uint64_t stranded[STRANDED_MAX];
     orders.fence = &fence;
+    stranded_list(a, state_agent(scene.state, l->agent), stranded, &orders);
     buf_clear(&a->out);
     if (!point_orders_make(&scene, state_agent(scene.state, l->agent), volume_orders, a->volume_secret, arena,
                            &orders) ||

@@ -19,6 +19,7 @@
  *   volumes/ROLE/.@points/    point_place.h
  *   volumes/ROLE/..N/         what is being deleted
  *   volumes/.locks            locks.h
+ *   volumes/.reserve-N        agent/volumes/trash.c
  *
  * A directory gets its mark while it is still `new`, and is then renamed. After a crash between these steps,
  * volume_recover finishes the second. The agent alone changes marks; a preparer reads them, and seeds. */

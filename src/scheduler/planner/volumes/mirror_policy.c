@@ -216,6 +216,14 @@ static bool move_plan(const struct review *r) {
     return target && step_propose(r, MIRROR_STEP(MOVE), target->uuid);
 }
 
+bool mirror_policy_is_stranded(struct mirror_policy policy, const struct state *state, const struct point *point) {
+    int work = 0;
+    if (!point->leaving || !point->measured || point_mirror_after(state, point, NULL)) return false;
+    policy.last_agent = 0;
+    const struct review r = {&policy, state, point, point_agent(state, point), .work = &work};
+    return !target_find(&r) && policy.last_agent == 0;
+}
+
 /* ---- the scan ---- */
 
 static bool point_review(const struct review *r) {

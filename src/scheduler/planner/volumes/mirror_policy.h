@@ -31,5 +31,7 @@ struct mirror_policy {
 /* Examines the next slice of the points, and proposes at most one step for each. Call it again only after those
  * commands have been applied. Returns whether the scan is unfinished. */
 bool mirror_policy_run(struct mirror_policy *policy, const struct state *state);
+/* Whether the point is to leave its machine, and no other one can take it. In doubt it returns false. */
+bool mirror_policy_is_stranded(struct mirror_policy policy, const struct state *state, const struct point *point);
 
 #endif
