@@ -99,6 +99,30 @@ def test_old_keys_open_nothing_new_and_old_backups_stay(site):
         assert keys_in((restored / "secrets.key").read_text()) == keys
 
 
+def test_a_volume_is_restored_with_the_old_key_which_the_cluster_does_not_keep(site: BackupSite) -> None:
+    word = site.rewrite("rows")
+    site.cli("backup", "run")
+    old_point, old_key = site.points("rows")[0], site.key
+    (old_file := site.where / "dropped.key").write_text(old_key)
+    (wrong_file := site.where / "wrong.key").write_text("0000-" * 8 + old_key[-4:])
+    site.rewrite("rows")
+    site.cli("key", "rotate", "--save-key", new_file := site.where / "latest.key")
+    site.key = site.must("backup", "key").strip()
+    assert f"old key {old_key[-4:]}" in site.must("volume", "history", "rows")
+
+    restore = "volume", "restore", "rows", "--role", "shop", "--from", old_point, "--as", "earlier"
+    for flags in (), ("--key-file", new_file):
+        assert f"ends with {old_key[-4:]}" in site.text(*restore, *flags, status=1)
+    site.cli(*restore, "--key-file", wrong_file, status=1)
+    site.cli(*restore, "--key-file", old_file)
+    assert site.word("earlier") == word
+    site.cli("volume", "rm", "--purge", "earlier", "--role", "shop")
+    assert "precedes a key rotation" in site.text("backup", "pin", "rows", old_point, "--role", "shop", status=1)
+    files = (path for master in site.masters for path in (master.log, *master.dir.rglob("*")) if path.is_file())
+    found = subprocess.run(["grep", "-lsF", "-e", old_key, "-e", password(old_key, "shop"), *files], check=False)
+    assert found.returncode != 0
+
+
 def test_the_old_recovery_key_restores_an_old_backup_in_the_cluster(site):
     word, old_file, new_file = site.rewrite("rows"), site.where / "old.key", site.where / "new.key"
     site.cli("backup", "run")
@@ -106,10 +130,14 @@ def test_the_old_recovery_key_restores_an_old_backup_in_the_cluster(site):
     assert "already exists" in site.text("key", "rotate", "--save-key", old_file, status=1)
     site.rewrite("rows")
     site.cli("key", "rotate", "--save-key", new_file)
-    new_points = site.points("rows")
     site.cli("backup", "setup", "--key-file", old_file, "--no-run")
-    until("the old backups are listed", lambda: set(site.points("rows")) - set(new_points))
-    assert site.restored_word("rows") == word
+
+    def current() -> list[str]:
+        rows = site.get("restore-points").get("points", [])
+        return [row["id"] for row in rows if row["kind"] == "backup" and "key_generation" not in row]
+
+    site.cli("volume", "restore", "rows", "--role", "shop", "--from", until("the old backups are listed", current)[0])
+    assert site.word("rows") == word
 
 
 def test_a_master_that_was_off_gives_up_its_key(site):

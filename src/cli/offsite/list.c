@@ -70,6 +70,7 @@ static void earlier_print(struct service_client *c, const Conclave__BackupApi__E
     list_print(c->o.output, backup_columns, earlier->backups, earlier->n_backups, NULL);
     service_say(c, "They need the recovery key that %s%s: conclave init --restore %s --key-file FILE",
                 *earlier->generation ? "ends with " : "has eight groups", earlier->generation, earlier->url);
+    service_say(c, "To restore one volume: conclave volume restore VOLUME --from POINT --as NAME --key-file FILE");
     if (earlier->has_expires_wall_ms)
         service_say(c, "Their retention ends on %.10s, and the cluster then deletes them.",
                     wall_text(earlier->expires_wall_ms, time));

@@ -83,11 +83,11 @@ static int request_prepare(struct setup *s, const char *url) {
 }
 
 static int key_choose(struct setup *s, bool cluster_has_key) {
-    bool is_given = recovery_key_is_given(&s->input);
+    bool is_given = recovery_key_is_given(s->input.key_file);
     s->key_is_new = !is_given && !cluster_has_key;
     if (!is_given) return 0;
     s->body.key = s->key;
-    return recovery_key_read(&s->input, s->key, &s->client.err);
+    return recovery_key_read(s->input.key_file, s->key, &s->client.err);
 }
 
 static int new_key_fetch(struct setup *s) {

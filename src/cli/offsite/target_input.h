@@ -3,11 +3,9 @@
 #ifndef CONCLAVE_CLI_OFFSITE_TARGET_INPUT_H
 #define CONCLAVE_CLI_OFFSITE_TARGET_INPUT_H
 
-#include "backup/key.h"
 #include "backup/target.h"
 #include "base/flags.h"
-
-#define RECOVERY_KEY_VARIABLE "CONCLAVE_RECOVERY_KEY"
+#include "cli/volume/recovery_key.h"
 
 struct target_input {
     const char *key_file;
@@ -21,11 +19,6 @@ struct target_input {
         TARGET_FILE_FLAG("ssh-key", (input).files.ssh_key, "private key for an SFTP target, without a passphrase"),    \
         TARGET_FILE_FLAG("known-hosts", (input).files.known_hosts, "host key of an SFTP target"),                      \
         TARGET_FILE_FLAG("storage-ca", (input).files.ca_certificate, "CA certificate of an S3 or REST target")
-
-/* Whether --key-file or the environment provides a key. */
-bool recovery_key_is_given(const struct target_input *input);
-/* Reads the key from there, or otherwise from a prompt or standard input. The result is canonical. */
-int recovery_key_read(const struct target_input *input, char ret[BACKUP_KEY_BYTES], struct err *err);
 
 struct opened_target { /* must not be moved */
     struct backup_url url;

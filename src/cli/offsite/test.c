@@ -93,7 +93,7 @@ static int backup_add(struct test *t, const VolumeRow *volume) {
     int rc = points_get(c, &(struct volume_query){.name = volume->name, .role = t->role}, &c->arena, &list);
     if (rc) return rc;
     for (size_t i = 0; i < list->n_points && !backup; i++)
-        if (!strcmp(list->points[i]->kind, "backup")) backup = list->points[i];
+        if (!strcmp(list->points[i]->kind, "backup") && !list->points[i]->key_generation) backup = list->points[i];
     if (!backup || unprotected) {
         stack_report("warning: %s has no backup, so it is not tested; see conclave backup status", volume->name);
         return 0;

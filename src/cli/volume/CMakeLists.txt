@@ -1,1 +1,1 @@
-conclave_directory(conclave_cli_volume LIBS conclave_cli_service)
+conclave_directory(conclave_cli_volume LIBS conclave_cli_service conclave_backup)

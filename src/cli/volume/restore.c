@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0
  * conclave volume restore starts a restore and follows it. The masters complete it even if this command ends. */
+#include <unistd.h>
+
 #include "base/check.h"
 #include "cli/service/points/client.h"
 #include "cli/service/stack_client.h"
 #include "cli/service/wait.h"
+#include "cli/volume/recovery_key.h"
 #include "cli/volume/remove.h"
 
 struct restore {
     struct service_client client;
     struct volume_query query;
     struct waiting waiting;
-    const char *from, *new_name;
+    const char *from, *new_name, *key_file;
     bool cancel, force, evict;
 };
 
@@ -89,6 +92,7 @@ static int restore_run(struct restore *r) {
     VolumeRow *volume = NULL;
     PointRow *point = NULL;
     VolumeJob *job = NULL;
+    char key[BACKUP_KEY_BYTES];
     int rc = source_find(r, &point, &volume);
     if (rc) return rc;
     CHECK(point);
@@ -99,7 +103,12 @@ static int restore_run(struct restore *r) {
     body.has_evict = body.evict = r->evict;
     body.has_volume = volume && volume->current && !r->new_name && r->query.machine;
     body.volume = volume ? volume->number : 0;
-    rc = service_post(c, API_BODY(restore_volume, &body, &started, .point = point->id), &c->sent);
+    if (point->key_generation && (recovery_key_is_given(r->key_file) || isatty(STDIN_FILENO))) {
+        body.recovery_key = key;
+        rc = recovery_key_read(r->key_file, key, &c->err);
+    }
+    if (rc == 0) rc = service_post(c, API_BODY(restore_volume, &body, &started, .point = point->id), &c->sent);
+    explicit_bzero(key, sizeof key);
     if (rc) return rc;
     c->sent = true;
     if (r->waiting.detach) {
@@ -157,6 +166,8 @@ int volume_restore_main(int argc, char **argv) {
         {"from", FLAG_STRING, &r.from, 1, 64, false, "POINT",
          "ID from conclave volume history (default: the newest snapshot, backup or removed volume)"},
         {"as", FLAG_STRING, &r.new_name, 1, 255, false, "NAME", "restore into a new volume, and stop nothing"},
+        {"key-file", FLAG_STRING, &r.key_file, 1, 0, false, "FILE",
+         "recovery key of a backup from before a key rotation; - is standard input"},
         EVICT_FLAG(r.evict),
         {"cancel", FLAG_BOOL, &r.cancel, .help = "cancel the volume's restore"},
         {"force", FLAG_BOOL, &r.force, .help = "with --cancel, also cancel a restore that is replacing the data"},

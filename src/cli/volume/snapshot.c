@@ -105,6 +105,8 @@ static const char *revision_cell(const void *row, char ret[CELL_BYTES]) {
 
 static const char *kept_cell(const void *row, char ret[CELL_BYTES]) {
     const PointRow *point = row;
+    if (point->key_generation)
+        return *point->key_generation ? cell_printf(ret, "old key %.16s", point->key_generation) : "old key";
     if (point->name) return cell_printf(ret, "pinned as %.63s", point->name);
     if (point->pinned) return "pinned";
     return point->has_held_until_wall_ms ? "held" : NULL;
@@ -136,12 +138,20 @@ static bool is_empty(const struct column *column, const PointList *list) {
     return true;
 }
 
+static bool has_earlier_backups(const PointList *list) {
+    for (size_t i = 0; i < list->n_points; i++)
+        if (list->points[i]->key_generation) return true;
+    return false;
+}
+
 /* The last two columns appear only if they have a value. */
 static void history_print(const struct service_client *c, const PointList *list) {
     struct column shown[ARRAY_SIZE(columns)] = {0}, *end = shown;
     for (size_t i = 0; i + 1 < ARRAY_SIZE(columns); i++)
         if (i + 3 < ARRAY_SIZE(columns) || !is_empty(&columns[i], list)) *end++ = columns[i];
     list_print(c->o.output, shown, list->points, list->n_points, &list->base);
+    if (c->o.output == OUTPUT_TABLE && has_earlier_backups(list))
+        stack_report("note: to restore a backup with an old key, pass that key to conclave volume restore --key-file");
     for (size_t i = 0; i < list->n_evicted; i++)
         stack_report("warning: %s ran out of disk space, and deleted the only copy of restore point %s of volume %s",
                      list->evicted[i]->machine, list->evicted[i]->id, list->evicted[i]->volume);

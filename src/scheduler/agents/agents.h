@@ -73,6 +73,9 @@ bool agents_keep_volumes(struct agents *a, const struct agent *agent);
 bool agents_have_reflinks(struct agents *a, const struct agent *agent);
 /* The disk space that new volumes may take on a connected agent, rounded down; UINT64_MAX if it is not known. */
 uint64_t agents_free_bytes(const struct agents *a, const struct agent *agent);
+/* Lets the job read a backup from before a key rotation. Only this leader's memory has the password, until the job has
+ * ended. Returns false if too many such restores are running. */
+bool agents_restore_password_set(struct agents *a, uint64_t job, const char *password);
 struct free_space agents_free_space(const struct agents *a); /* the same for the planner; `a` may be NULL */
 /* As snapshot_space_fn in reader/backups/backup_alarms.h. */
 uint64_t agents_snapshot_space(void *agents, const struct volume *volume);

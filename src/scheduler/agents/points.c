@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/agents/points.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "backup/key.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/rng.h"
@@ -15,6 +17,7 @@
 #include "scheduler/planner/test_stacks.h"
 #include "scheduler/planner/volumes/mirror_policy.h"
 #include "scheduler/planner/volumes/volume_space.h"
+#include "scheduler/state/backups/earlier_backups.h"
 #include "wire/protobuf.h"
 
 #define JOBS_PER_TICK 8
@@ -30,6 +33,7 @@ struct restore_password {
 };
 
 struct agents_points {
+    struct restore_password passwords[PASSWORDS_MAX];
     struct slab_table timers; /* struct volume_job_timer, by job number */
     uint64_t last_job;
     struct point_policy policy;
@@ -124,14 +128,52 @@ static bool has_repository(const Conclave__PointLink__Orders *orders, const char
     return false;
 }
 
-/* If the leader cannot decrypt the credentials, the agent fails the restore. Returns false if the arena is full. */
-static bool repositories_add(const struct leader *lead, struct arena *arena, Conclave__PointLink__Orders *orders) {
+static struct restore_password *password_find(const struct agents *a, uint64_t job) {
+    for (size_t i = 0; a->points && i < PASSWORDS_MAX; i++)
+        if (a->points->passwords[i].job == job) return &a->points->passwords[i];
+    return NULL;
+}
+
+bool agents_restore_password_set(struct agents *a, uint64_t job, const char *password) {
+    struct restore_password *entry = password_find(a, 0);
+    if (!entry) return false;
+    entry->job = job;
+    entry->set_ms = a->listening.now_ms;
+    (void)snprintf(entry->text, sizeof entry->text, "%s", password);
+    return true;
+}
+
+static void passwords_expire(struct agents *a) {
+    for (struct restore_password *p = a->points->passwords; p < a->points->passwords + PASSWORDS_MAX; p++) {
+        if (!p->job) continue;
+        const struct volume_job *job = state_volume_job_by_id(a->lead->state, p->job);
+        if (job ? !volume_job_is_active(job) : a->listening.now_ms >= p->set_ms + PROPOSAL_MS)
+            explicit_bzero(p, sizeof *p);
+    }
+}
+
+/* Returns NULL if the leader cannot decrypt the credentials, or lacks the password. The restore then fails. */
+static Conclave__Backup__Repository *
+repository_open(const struct agents *a, const Conclave__PointLink__RestoreOrder *order, struct arena *arena) {
+    const struct state *state = a->lead->state;
+    const struct point *point = state_point(state, order->point);
+    Conclave__Backup__Repository *repository =
+        backup_repository_open(keyring_keys(a->lead->keyring), state_backup_target(state), point->role, arena, NULL);
+    if (!repository || !point->earlier) return repository;
+    struct restore_password *password = password_find(a, order->job);
+    char *generation = state_earlier_backups(state, point->earlier)->generation;
+    if (!password) return NULL;
+    repository->generation = *generation ? generation : NULL;
+    repository->password = password->text;
+    return repository;
+}
+
+/* Returns false if the arena is full. */
+static bool repositories_add(const struct agents *a, struct arena *arena, Conclave__PointLink__Orders *orders) {
     orders->repositories = arena_alloc(arena, orders->n_restores * sizeof(void *));
     for (size_t i = 0; orders->repositories && i < orders->n_restores; i++) {
-        const char *role = orders->restores[i]->volume->role;
-        if (!orders->restores[i]->snapshot || has_repository(orders, role)) continue;
-        Conclave__Backup__Repository *repository =
-            backup_repository_open(keyring_keys(lead->keyring), state_backup_target(lead->state), role, arena, NULL);
+        if (!orders->restores[i]->snapshot || has_repository(orders, orders->restores[i]->volume->role)) continue;
+        Conclave__Backup__Repository *repository = repository_open(a, orders->restores[i], arena);
         if (repository) orders->repositories[orders->n_repositories++] = repository;
     }
     return !arena->error;
@@ -163,7 +205,7 @@ bool link_points_order(struct agents *a, struct agent_link *l, const Conclave__L
     buf_clear(&a->out);
     if (!point_orders_make(&scene, state_agent(scene.state, l->agent), volume_orders, a->volume_secret, arena,
                            &orders) ||
-        !repositories_add(a->lead, arena, &orders) || protobuf_print(&orders.base, &a->out))
+        !repositories_add(a, arena, &orders) || protobuf_print(&orders.base, &a->out))
         return false;
     uint64_t hash = hash64_of(a->out.data, a->out.len) | 1;
     if (hash != l->points.orders && agents_send(a, l->link, LINK_BULK, FRAME(POINT_ORDERS), &orders.base)) return false;
@@ -234,6 +276,7 @@ void agents_points_tick(struct agents *a) {
                                                   .ctx = a};
         a->points->mirrors = (struct mirror_policy){.propose = propose, .machine_of = mirror_machine_of, .ctx = a};
     }
+    passwords_expire(a);
     if (a->points->proposals) return;
     jobs_run(a);
     if (a->listening.now_ms >= a->points->test_stacks_ms) {
@@ -250,6 +293,7 @@ void agents_points_tick(struct agents *a) {
 void agents_points_clear(struct agents *a) {
     if (!a->points) return;
     slab_done(&a->points->timers);
+    explicit_bzero(a->points->passwords, sizeof a->points->passwords);
     a->points->is_cleared = true;
     if (!a->points->proposals) free(a->points);
     a->points = NULL;

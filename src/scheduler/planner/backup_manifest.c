@@ -118,7 +118,7 @@ char **backup_keep_list(const struct state *state, const struct backup_repositor
     size_t count = 0;
     if (!keep) return NULL;
     for (const struct point *p = NULL; (p = state_point_next(state, p ? p->number : 0));)
-        if (point_is_backup(p) && !strcmp(p->role, r->role)) keep[count++] = p->snapshot;
+        if (point_is_current_backup(p) && !strcmp(p->role, r->role)) keep[count++] = p->snapshot;
     for (const struct image_backup *b = NULL; (b = state_image_backup_next(state, b ? b->number : 0));)
         if (!strcmp(b->role, r->role)) keep[count++] = b->snapshot;
     CHECK(count == r->snapshots); /* a shorter list would delete data */
@@ -247,7 +247,7 @@ static bool volume_sweep(const struct slice *s) {
     const struct point *point = state_point_next(s->state, s->r->cursor);
     if (!point) return false;
     s->r->cursor = point->number;
-    if (point_is_backup(point) && !bits_has(&s->r->named_points, point->number))
+    if (point_is_current_backup(point) && !bits_has(&s->r->named_points, point->number))
         s->command->expired_points[s->command->n_expired_points++] = point->id;
     return true;
 }

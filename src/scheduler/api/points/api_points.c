@@ -2,6 +2,7 @@
  * Lists, creates, restores, pins and deletes restore points. */
 #include <stdio.h>
 
+#include "backup/key.h"
 #include "conclave/point_api.pb-c.h"
 #include "scheduler/agents/agents.h"
 #include "scheduler/api/answer.h"
@@ -14,6 +15,7 @@
 #include "scheduler/backups/recovery_work.h"
 #include "scheduler/planner/recovery_placement.h"
 #include "scheduler/planner/volumes/point_placement.h"
+#include "scheduler/state/backups/earlier_backups.h"
 #include "scheduler/state/backups/backup_holds.h"
 #include "scheduler/state/points/data_plan.h"
 
@@ -131,6 +133,27 @@ static bool primary_check(const struct call *call, const struct volume *volume) 
     return false;
 }
 
+/* Gives the leader the password of a backup from before a key rotation. Returns false after an error response. */
+static bool earlier_key_accept(const struct call *call, const struct point *point, const char *text, uint64_t job) {
+    const char *wanted = state_earlier_backups(call->lead->state, point->earlier)->generation;
+    char key[BACKUP_KEY_BYTES] = "", password[BACKUP_PASSWORD_BYTES];
+    const bool is_valid = text && backup_key_parse(text, key, &(struct err){0}) == 0;
+    const char *generation = is_valid ? backup_key_generation(key) : NULL;
+    const bool matches = is_valid && !strcmp(generation ? generation : "", wanted);
+    if (matches) backup_password(key, point->role, password);
+    const bool is_set = matches && agents_restore_password_set(call->parts->agents, job, password);
+    explicit_bzero(key, sizeof key);
+    explicit_bzero(password, sizeof password);
+    if (!matches)
+        call_reply_format(call, 409,
+                          "Backup " POINT_ID_FORMAT " precedes a key rotation: pass the recovery key that %s%s to "
+                          "conclave volume restore --key-file",
+                          point->id, *wanted ? "ends with " : "has eight groups", wanted);
+    else if (!is_set)
+        reply_unavailable(call->x, "Too many restores with an earlier recovery key are running: try again");
+    return is_set;
+}
+
 void serve_restore_volume(struct call *call) {
     const struct state *state = call->lead->state;
     const struct point *point = call_point(call);
@@ -169,6 +192,7 @@ void serve_restore_volume(struct call *call) {
     const struct data_item *item = &plan.items[0];
     if (!call_may_change_volume(call, point->role, item->name)) return;
     bool adds_data = !item->volume && (body->name || point_is_backup(point));
-    if (!adds_data || volume_target_check(call, item->home, point->role))
+    if (adds_data && !volume_target_check(call, item->home, point->role)) return;
+    if (!point->earlier || earlier_key_accept(call, point, body->recovery_key, restore.job))
         job_propose(call, COMMAND_OF(volume_restore, &restore), restore.job);
 }

@@ -43,7 +43,8 @@ void all_spares_withdraw(struct apply *a) {
 /* The limits do not apply, because they must not cost a backup that a user has pinned. */
 bool backup_pin_adopt(struct state *state, const Conclave__Log__BackupInventory__Pin *pin) {
     const struct point *found = state_point(state, pin->point);
-    if (!state_backup_target(state)->adopts_pins || !found || !point_is_backup(found) || found->staged) return false;
+    if (!state_backup_target(state)->adopts_pins || !found || !point_is_current_backup(found) || found->staged)
+        return false;
     const bool pins = pin->pinned && !found->pinned, holds = pin->held_ms && !backup_is_held(state, found);
     if (!pins && !holds) return false;
     struct point *point = pin_change(state, found);

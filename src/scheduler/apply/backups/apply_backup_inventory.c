@@ -32,7 +32,7 @@ static bool image_is_needed(const struct state *state, const struct image_backup
 
 static bool point_expire(struct apply *a, uint64_t id) {
     const struct point *point = state_point(a->state, id);
-    if (!point || !point_is_backup(point) || point_is_needed(a->state, point)) return false;
+    if (!point || !point_is_current_backup(point) || point_is_needed(a->state, point)) return false;
     spares_withdraw(a, point);
     volume_backup_expire(a->state, point);
     return true;

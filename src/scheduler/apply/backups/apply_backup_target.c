@@ -46,12 +46,13 @@ static void maintenance_revoke(struct state *state) {
         if (r->lease && backup_work_is_maintenance(r->work)) backup_repository_change(state, r)->revoked = true;
 }
 
-static void target_forget(struct apply *a) {
+static void target_forget(struct apply *a, bool rotates) {
     all_spares_withdraw(a);
+    if (rotates) earlier_backups_add(a->state, a->wall_ms);
     backups_clear(a->state);
 }
 
-enum outcome_code backup_target_store(struct apply *a, const Conclave__Log__BackupTargetSet *c) {
+enum outcome_code backup_target_store(struct apply *a, const Conclave__Log__BackupTargetSet *c, bool rotates) {
     struct state *state = a->state;
     const struct backup_target *old = state_backup_target(state);
     bool replaces =
@@ -67,7 +68,7 @@ enum outcome_code backup_target_store(struct apply *a, const Conclave__Log__Back
     /* The cluster must never take the repositories that it uses, or those at another URL, for expired ones. */
     earlier_backups_forget(state, old && !strcmp(old->url, c->url) ? generation_of(c) : NULL);
     if (replaces)
-        target_forget(a);
+        target_forget(a, rotates);
     else if (old && old->append_only != (c->append_only != 0))
         maintenance_revoke(state);
     if (!state_backup_target(state)) (void)record_put(state, RECORD_BACKUP_TARGET, ++state->backup_target_last);
@@ -101,7 +102,7 @@ enum outcome_code apply_backup_target_set(struct apply *a, const Conclave__Log__
     const enum seal_key_phase phase =
         c->key_id.len == 16 ? seal_key_phase(a->state, c->key_id.data) : SEAL_KEY_UNLISTED;
     if (phase != SEAL_KEY_UNLISTED && phase != SEAL_KEY_CURRENT) return apply_refuse(a, SEAL_KEY_OUTDATED);
-    return backup_target_store(a, c);
+    return backup_target_store(a, c, false);
 }
 
 /* A repository may already use the reserved key, so it is replaced only if the masters have lost its sealing key. */
@@ -142,7 +143,7 @@ enum outcome_code apply_backup_target_remove(struct apply *a, const Conclave__Lo
     (void)c;
     if (!state_backup_target(a->state)) return OUTCOME_NO_CHANGE;
     if (backups_are_in_use(a->state, NULL)) return apply_refuse(a, IN_USE);
-    target_forget(a);
+    target_forget(a, false);
     earlier_backups_forget(a->state, NULL);
     for (const struct stack_record *s = NULL; (s = state_stack_next(a->state, s ? s->number : 0));)
         if (s->tested_wall_ms) stack_result_set(stack_change(a->state, s), 0, 0, NULL);

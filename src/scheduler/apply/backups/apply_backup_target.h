@@ -7,7 +7,8 @@
 
 #define BACKUP_GENERATION_MAX 16 /* bytes */
 
-/* Applies the command, whichever key has sealed it. A refusal changes nothing. */
-enum outcome_code backup_target_store(struct apply *a, const Conclave__Log__BackupTargetSet *c);
+/* Applies the command, whichever key has sealed it. A refusal changes nothing. With `rotates`, the current
+ * backups become earlier ones. */
+enum outcome_code backup_target_store(struct apply *a, const Conclave__Log__BackupTargetSet *c, bool rotates);
 
 #endif

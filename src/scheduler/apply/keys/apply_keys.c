@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The commands of a key rotation. Masters delete a retired key, so these commands decide whether data is lost. */
-#include <stdio.h>
 #include <string.h>
 
 #include "scheduler/apply/apply.h"
@@ -46,18 +45,10 @@ static bool activation_is_valid(const Conclave__Log__KeyActivate *c) {
 
 static enum outcome_code recovery_key_replace(struct apply *a, const Conclave__Log__BackupTargetSet *next) {
     const struct backup_target *target = state_backup_target(a->state);
-    char generation[BACKUP_GENERATION_MAX + 1];
     if (!next->generation || !strcmp(next->generation, target->generation))
         return apply_refuse(a, "The recovery key is not new");
     if (strcmp(next->url, target->url) != 0) return apply_refuse(a, "The backup settings have changed");
-    (void)snprintf(generation, sizeof generation, "%s", target->generation);
-    struct earlier_backups survey = earlier_backups_survey(a->state, a->wall_ms);
-    const enum outcome_code code = backup_target_store(a, next);
-    if (code == OUTCOME_OK)
-        earlier_backups_add(a->state, generation, survey);
-    else
-        bytes_done(&survey.contents);
-    return code;
+    return backup_target_store(a, next, true);
 }
 
 /* The recovery key changes in the same command, because each backup contains the current key of the secrets. */
@@ -118,7 +109,7 @@ enum outcome_code apply_earlier_backups_end(struct apply *a, const Conclave__Log
     if (c->error && strlen(c->error) > BACKUP_ERROR_MAX) return apply_refuse(a, "The error is too long");
     if (!found || (c->error && !strcmp(c->error, found->error))) return OUTCOME_NO_CHANGE;
     if (!c->error) {
-        record_drop(a->state, RECORD_EARLIER_BACKUPS, c->number);
+        earlier_backups_drop(a->state, c->number);
         return OUTCOME_OK;
     }
     struct earlier_backups *earlier = tally_touch(a->state, RECORD_EARLIER_BACKUPS, c->number);

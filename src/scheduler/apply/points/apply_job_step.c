@@ -94,8 +94,10 @@ enum outcome_code apply_volume_job_step(struct apply *a, const Conclave__Log__Vo
         return OUTCOME_OK;
     }
     if (!job->failure) job->failure = c->failure;
-    if (c->failure == CONCLAVE__POINT_LINK__PROGRESS__FAILURE__DAMAGED && volume_job_reads_backups(a->state, job))
-        backup_damage_note(a->state, state_point(a->state, volume_job_item(a->state, job, 0)->point)->role);
+    if (c->failure == CONCLAVE__POINT_LINK__PROGRESS__FAILURE__DAMAGED && volume_job_reads_backups(a->state, job)) {
+        const struct point *backup = state_point(a->state, volume_job_item(a->state, job, 0)->point);
+        if (!backup->earlier) backup_damage_note(a->state, backup->role);
+    }
     if (volume_job_restores(job)) {
         restore_end(a, job, detail);
         return OUTCOME_OK;

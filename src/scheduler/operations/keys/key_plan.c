@@ -110,8 +110,8 @@ void key_rotation_plan(const struct master_parts *parts, struct arena *arena, Ro
                          "make sure that you have it (conclave backup key)");
     FIELD_APPEND(arena, ret, notes,
                  builder_text(arena,
-                              "volume history and volume restore no longer offer the existing backups, including those "
-                              "of removed volumes%s; conclave backup ls shows how to open them",
+                              "volume restore will need the old recovery key for the existing backups, including "
+                              "those of removed volumes%s; pass it with --key-file",
                               kept ? builder_text(arena, " and %zu that are pinned or held", kept) : ""));
     const struct backup_gaps gaps = backup_gaps_find(parts, arena);
     if (gaps.text)

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "scheduler/reader/volumes/volume_rows.h"
 #include "scheduler/state/backups/backup_holds.h"
+#include "scheduler/state/backups/earlier_backups.h"
 #include "scheduler/state/points/evicted_points.h"
 #include "scheduler/state/points/mirrors.h"
 #include "wire/prometheus.h"
@@ -76,7 +77,9 @@ static void mirrors_write(struct json_writer *w, const struct state *state, cons
 
 static void row_write(struct json_writer *w, const struct view *view, const struct point *point) {
     const struct agent *agent = point_agent(view->state, point);
+    const struct earlier_backups *earlier = point->earlier ? state_earlier_backups(view->state, point->earlier) : NULL;
     uint64_t expiry_ms = point_expiry_ms(view->state, point);
+    if (earlier && !earlier_backups_are_kept(view->state, earlier)) expiry_ms = earlier->expires_ms;
     char id[POINT_ID_TEXT];
     json_begin_object(w);
     member_string(w, "id", point_id_text(point->id, id));
@@ -102,6 +105,7 @@ static void row_write(struct json_writer *w, const struct view *view, const stru
     mirrors_write(w, view->state, point);
     if (point->leaving) member_bool(w, "disk_tight", true);
     if (backup_is_misdated(view->state, point, clock_wall_ms())) member_bool(w, "misdated", true);
+    if (earlier) member_string(w, "key_generation", earlier->generation);
     json_end_object(w);
 }
 

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "scheduler/state/backups/backup_groups.h"
 #include "scheduler/state/backups/backup_holds.h"
+#include "scheduler/state/backups/earlier_backups.h"
 #include "scheduler/state/points/point_change.h"
 #include "scheduler/state/backups/recovery.h"
 #include "scheduler/state/volumes/volume_change.h"
@@ -93,7 +94,7 @@ static void image_backup_drop(struct state *state, const struct image_backup *ba
 }
 
 void volume_backup_expire(struct state *state, const struct point *point) {
-    CHECK(point_is_backup(point));
+    CHECK(point_is_current_backup(point));
     snapshot_expire(state, point->role);
     point_drop(state, point);
 }
@@ -135,7 +136,7 @@ void backups_clear(struct state *state) {
     const struct backup_repository *repository;
     const struct point *point;
     for (uint64_t number = 0; (point = slab_next(&state->points, number, &number)); number++)
-        if (point_is_backup(point)) point_drop(state, point);
+        if (point_is_current_backup(point)) point_drop(state, point);
     for (const struct image_backup *backup; (backup = state_image_backup_next(state, 0));)
         image_backup_drop(state, backup);
     for (uint64_t number = 0; (repository = slab_next(&state->backup_repositories, number, &number)); number++)
@@ -208,7 +209,9 @@ const char *backups_fault(const struct state *state) {
          strlen(target->recovery_notes) > RECOVERY_NOTES_MAX))
         return "the recovery is malformed";
     for (const struct point *p = NULL; (p = state_point_next(state, p ? p->number : 0));) {
-        if (!point_is_backup(p)) continue;
+        if (p->earlier && (!point_is_backup(p) || !state_earlier_backups(state, p->earlier) || p->pinned || p->staged))
+            return "an earlier volume backup is malformed";
+        if (!point_is_current_backup(p)) continue;
         if (p->removing || backup_point_id(p->snapshot) != p->id || !state_backup_repository(state, p->role))
             return "a volume backup is malformed";
         snapshots++;

@@ -33,7 +33,7 @@ const struct point *volume_previous_backup(const struct state *state, const stru
     const struct point *current = volume_backup(state, volume), *newest = NULL;
     if (current && current->id != volume->inherited_backup) return current;
     for (const struct point *p = NULL; (p = point_of_name_after(state, volume->role, volume->name, p));)
-        if (point_is_backup(p) && !p->damaged && !p->staged && (!newest || point_is_newer(p, newest)) &&
+        if (point_is_current_backup(p) && !p->damaged && !p->staged && (!newest || point_is_newer(p, newest)) &&
             point_volume(state, p) == volume)
             newest = p;
     return current && (!newest || current->bytes >= newest->bytes) ? current : newest;
@@ -90,6 +90,10 @@ int backup_pin_check(const struct state *state, const struct point *point, const
     if (!point_is_backup(point))
         return err_set(err, ERR_EXISTS,
                        "Restore point " POINT_ID_FORMAT " is not a backup: see conclave volume history", point->id);
+    if (point->earlier)
+        return err_set(err, ERR_EXISTS,
+                       "Backup " POINT_ID_FORMAT " precedes a key rotation: restore it with --as to keep its data",
+                       point->id);
     if (point->damaged)
         return err_set(err, ERR_EXISTS, "Backup " POINT_ID_FORMAT " is damaged: pin another one", point->id);
     if (point->staged)

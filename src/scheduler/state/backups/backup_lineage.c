@@ -10,6 +10,11 @@ static bool is_enabled(const struct state *state) {
     return state_config(state)->level >= BACKUP_LINEAGE_LEVEL;
 }
 
+static const struct point *current_backup(const struct state *state, uint64_t id) {
+    const struct point *backup = state_point(state, id);
+    return backup && !backup->earlier ? backup : NULL;
+}
+
 uint64_t trashed_volume_backup(const struct state *state, const struct volume *volume) {
     const struct point *backup = is_enabled(state) ? volume_backup(state, volume) : NULL;
     return backup ? backup->id : 0;
@@ -20,15 +25,15 @@ uint64_t restored_point_backup(const struct state *state, const struct point *po
     /* The volume's own point changes the lineage only if it is of the data from before an inheritance. */
     const bool is_later = point->kind == POINT_KIND(SNAPSHOT) && point->number > volume->inherited_at;
     if (uuid_same(point->mark, volume->mark) && (!volume->inherited_backup || is_later)) return 0;
-    if (point_is_backup(point)) return point->id;
-    if (state_point(state, point->volume_backup)) return point->volume_backup;
+    if (point_is_backup(point)) return point->earlier ? 0 : point->id;
+    if (current_backup(state, point->volume_backup)) return point->volume_backup;
     const struct point *backup = point_mark_backup(state, point);
     return backup ? backup->id : 0;
 }
 
 /* An upload from before this level is known only if it is the volume's last one. */
 static const struct point *snapshot_backup(const struct state *state, const struct point *snapshot) {
-    if (snapshot->volume_backup) return state_point(state, snapshot->volume_backup);
+    if (snapshot->volume_backup) return current_backup(state, snapshot->volume_backup);
     const struct volume *volume = state_volume_at(state, snapshot->role, snapshot->name, snapshot->home);
     if (!volume || !snapshot->job || volume->backup_job != snapshot->job) return NULL;
     const struct point *backup = point_mark_backup(state, snapshot);

@@ -95,7 +95,7 @@ struct backup_filter {
 };
 
 static bool is_selected(const struct point *p, const struct backup_filter *filter) {
-    return p && point_is_backup(p) && !p->damaged && !p->staged && p->upload <= filter->upload_max &&
+    return p && point_is_current_backup(p) && !p->damaged && !p->staged && p->upload <= filter->upload_max &&
            !strcmp(p->name, filter->name) && !strcmp(p->role, filter->role);
 }
 

@@ -6,6 +6,9 @@
 
 #include "base/check.h"
 #include "scheduler/state/backups/backup_holds.h"
+#include "scheduler/state/backups/backup_status.h"
+#include "scheduler/state/points/point_change.h"
+#include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/state_private.h"
 #include "wire/protobuf.h"
 
@@ -28,6 +31,27 @@ bool earlier_backups_are_kept(const struct state *state, const struct earlier_ba
     return earlier->pinned || earlier->append_only || !target || target->append_only;
 }
 
+/* Returns the backup that a job restores, or NULL. */
+static const struct point *backup_of_job(const struct state *state, const struct volume_job *job) {
+    return volume_job_reads_backups(state, job) ? state_point(state, volume_job_item(state, job, 0)->point) : NULL;
+}
+
+const struct volume_job *restore_with_other_key(const struct state *state, const struct point *backup) {
+    for (const struct volume_job *job = NULL; (job = active_volume_job_after(state, job));) {
+        const struct point *other = backup_of_job(state, job);
+        if (other && other->earlier != backup->earlier && !strcmp(other->role, backup->role)) return job;
+    }
+    return NULL;
+}
+
+static bool are_being_read(const struct state *state, const struct earlier_backups *earlier) {
+    for (const struct volume_job *job = NULL; (job = active_volume_job_after(state, job));) {
+        const struct point *backup = backup_of_job(state, job);
+        if (backup && backup->earlier == earlier->number) return true;
+    }
+    return false;
+}
+
 const char *earlier_backups_obstacle(const struct state *state, const struct earlier_backups *earlier,
                                      uint64_t cluster_ms) {
     const struct backup_target *target = state_backup_target(state);
@@ -38,7 +62,7 @@ const char *earlier_backups_obstacle(const struct state *state, const struct ear
         return "they stay until the new backups are complete: run conclave backup run";
     if (!backup_target_is_claimed(target) || backup_target_is_shared(target, cluster_ms))
         return "they stay while the cluster that this one was restored from may still be running";
-    return NULL;
+    return are_being_read(state, earlier) ? "they stay while a restore reads them" : NULL;
 }
 
 /* ---- changes ---- */
@@ -75,34 +99,52 @@ static struct bytes contents_pack(const struct state *state) {
     return packed;
 }
 
-struct earlier_backups earlier_backups_survey(const struct state *state, uint64_t wall_ms) {
-    const struct backup_target *target = state_backup_target(state);
-    const uint64_t hold_ms = backup_hold_ms(target);
-    struct earlier_backups survey = {
-        .contents = contents_pack(state),
-        .replaced_wall_ms = wall_ms,
-        .expires_ms = state->cluster_ms < UINT64_MAX - hold_ms ? state->cluster_ms + hold_ms : UINT64_MAX,
-        .pinned = target->adopts_pins, /* The manifests may have pins that the state lacks. */
-        .append_only = target->append_only};
-    for (const struct point *p = NULL; (p = state_point_next(state, p ? p->number : 0));) {
-        if (!point_is_backup(p)) continue;
-        if (p->pinned) survey.pinned = true;
-        if (p->held_until_ms > survey.expires_ms) survey.expires_ms = p->held_until_ms;
-    }
-    return survey;
+/* The record takes over the pins and holds, because its repositories can only be kept as a whole. */
+static void point_adopt(struct state *state, struct earlier_backups *earlier, const struct point *found) {
+    struct point *point = point_change(state, found);
+    earlier->pinned |= point->pinned;
+    if (point->held_until_ms > earlier->expires_ms) earlier->expires_ms = point->held_until_ms;
+    point->earlier = earlier->number;
+    point->pinned = point->staged = false;
+    point->held_until_ms = 0;
+    text_set(&point->label, "");
 }
 
-void earlier_backups_add(struct state *state, const char *generation, struct earlier_backups survey) {
+static void points_trim(struct state *state) {
+    const struct point *point;
+    uint64_t count = 0;
+    for (uint64_t number = 0; (point = slab_next(&state->points, number, &number)); number++)
+        count += point->earlier != 0;
+    for (uint64_t number = 0; count > EARLIER_POINTS_MAX && (point = slab_next(&state->points, number, &number));
+         number++) {
+        if (!point->earlier) continue;
+        point_drop(state, point);
+        count--;
+    }
+}
+
+void earlier_backups_add(struct state *state, uint64_t wall_ms) {
+    const struct backup_target *target = state_backup_target(state);
     if (slab_count(&state->earlier_backups) >= EARLIER_BACKUPS_MAX)
-        record_drop(state, RECORD_EARLIER_BACKUPS, earlier_backups_after(state, NULL)->number);
+        earlier_backups_drop(state, earlier_backups_after(state, NULL)->number);
     struct earlier_backups *earlier = record_put(state, RECORD_EARLIER_BACKUPS, ++state->earlier_backups_last);
-    text_set(&earlier->generation, generation);
+    text_set(&earlier->generation, target->generation);
     text_set(&earlier->error, "");
-    earlier->contents = survey.contents;
-    earlier->replaced_wall_ms = survey.replaced_wall_ms;
-    earlier->expires_ms = survey.expires_ms;
-    earlier->pinned = survey.pinned;
-    earlier->append_only = survey.append_only;
+    earlier->contents = contents_pack(state);
+    earlier->replaced_wall_ms = wall_ms;
+    earlier->expires_ms = time_add(state->cluster_ms, backup_hold_ms(target));
+    earlier->pinned = target->adopts_pins; /* The manifests may have pins that the state lacks. */
+    earlier->append_only = target->append_only;
+    for (const struct point *p = NULL; (p = state_point_next(state, p ? p->number : 0));)
+        if (point_is_current_backup(p)) point_adopt(state, earlier, p);
+    points_trim(state);
+}
+
+void earlier_backups_drop(struct state *state, uint64_t number) {
+    const struct point *point;
+    for (uint64_t at = 0; (point = slab_next(&state->points, at, &at)); at++)
+        if (point->earlier == number) point_drop(state, point);
+    record_drop(state, RECORD_EARLIER_BACKUPS, number);
 }
 
 void earlier_backups_extend(struct state *state, uint64_t ms) {
@@ -116,5 +158,5 @@ void earlier_backups_extend(struct state *state, uint64_t ms) {
 void earlier_backups_forget(struct state *state, const char *generation) {
     const struct earlier_backups *earlier;
     for (uint64_t number = 0; (earlier = slab_next(&state->earlier_backups, number, &number)); number++)
-        if (!generation || !strcmp(earlier->generation, generation)) record_drop(state, RECORD_EARLIER_BACKUPS, number);
+        if (!generation || !strcmp(earlier->generation, generation)) earlier_backups_drop(state, number);
 }

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "scheduler/state/backups/backup_lineage.h"
+#include "scheduler/state/backups/earlier_backups.h"
 #include "scheduler/state/drain.h"
 #include "scheduler/state/points/point_origin.h"
 #include "scheduler/state/points/protections.h"
@@ -166,6 +167,10 @@ bool snapshot_check(const struct state *state, const Conclave__Log__VolumeSnapsh
 /* ---- restores ---- */
 
 static bool source_check(const struct state *state, const struct point *p, struct data_obstacle *ret) {
+    if (point_is_backup(p) && restore_with_other_key(state, p))
+        return data_obstacle_set(
+            ret, "busy", "role %.100s is restoring a backup of another recovery key: try again when that has finished",
+            p->role);
     if (point_is_usable(p)) return point_is_backup(p) || point_agent_check(point_agent(state, p), p->machine, ret);
     return data_obstacle_set(ret, p->removing ? "not_found" : "damaged",
                              "restore point " POINT_ID_FORMAT

@@ -41,7 +41,8 @@
     X(1502, held_until_ms, U64)  /* cluster time; 0: it is not held */                                                 \
     X(1503, volume_backup, U64)  /* ID of a snapshot's upload, or of the newest backup of a removed volume */          \
     X(1510, leaving, FLAG)       /* its agent is short of space, and has asked for a move (mirrors.h) */               \
-    X(1511, moved_from, BYTES16) /* its home before the first move; zeros: it has not moved */
+    X(1511, moved_from, BYTES16) /* its home before the first move; zeros: it has not moved */                         \
+    X(1750, earlier, U64)        /* a backup from before a key rotation: its record in earlier_backups.h; or 0 */
 
 struct point {
     POINT_RECORD(RECORD_FIELD_MEMBER)

@@ -35,6 +35,10 @@ static inline bool agent_keeps_points(const struct agent *agent) {
 static inline bool point_is_backup(const struct point *point) {
     return point->kind == POINT_KIND(BACKUP);
 }
+/* Whether it is in the repositories of the current recovery key. Only such a backup protects a volume. */
+static inline bool point_is_current_backup(const struct point *point) {
+    return point_is_backup(point) && !point->earlier;
+}
 static inline bool point_is_usable(const struct point *point) {
     return !point->removing && !point->damaged;
 }
