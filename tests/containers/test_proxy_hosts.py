@@ -14,7 +14,15 @@ from testbed.busybox import busybox_image
 
 pytestmark = needs_root
 PROXY = "proxy-traefik"
-TRAEFIK = b"#!/bin/sh\necho OK >/www/ping\nexec httpd -f -p 0.0.0.0:8082 -h /www\n"
+# Like Traefik, it serves the path that names the version of its routes, which draining copies wait for.
+TRAEFIK = b"""#!/bin/sh
+echo OK >/www/ping
+mkdir -p /www/conclave-routes
+while sleep 0.2; do
+  for path in $(grep -so '/conclave-routes/[0-9a-f]*' /run/conclave-proxy/routes.yml); do : >/www$path; done
+done &
+exec httpd -f -p 0.0.0.0:8082 -h /www
+"""
 
 
 @pytest.fixture(scope="module")
