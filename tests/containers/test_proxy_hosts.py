@@ -86,8 +86,8 @@ def test_the_proxy_follows_the_masters_and_not_an_agents_own_claim(bed):
     bed.cli("proxy", "up", "--hosts", "masters,a1", "--detach")
     hosts_become(bed, "a1", "a2")
     assert "running on a1" in bed.text("proxy", "status", status=None)
-    assert re.findall(r"was placed on (a\d)", bed.text("events"))[:2] == ["a1", "a2"]
-    assert "was placed on a3" not in bed.text("events")
+    assert re.findall(r"was placed on (a\d)", bed.text("events", "--count", 1000))[:2] == ["a1", "a2"]
+    assert "was placed on a3" not in bed.text("events", "--count", 1000)
 
 
 def masters_restore(bed) -> None:
