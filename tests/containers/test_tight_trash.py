@@ -5,6 +5,7 @@ import contextlib
 import json
 import re
 import shutil
+import signal
 import socket
 import threading
 import time
@@ -112,9 +113,16 @@ def test_a_volume_that_is_removed_from_a_full_disk_moves_away(bed: Testbed) -> N
 
             until("the disk is full", fill)
             fill()
+        bed.agents[1].kill(signal.SIGSTOP)
         assert "another machine" in bed.text("volume", "rm", "brimful_rows")
+        for _ in range(2):  # The reclaimer deletes a cache entry first, and would then turn to the trash.
+            (decoy := bed.agents[0].dir / "cache/images" / ("0" * 32)).mkdir()
+            until("the reclaimer has run", lambda decoy=decoy: not decoy.exists())
+        assert list(bed.agents[0].dir.glob("volumes/*/.@points/*/**/part-first"))
+        bed.agents[1].kill(signal.SIGCONT)
         until("the trash has moved", lambda: has_moved(bed, "brimful"))
     finally:
+        bed.agents[1].kill(signal.SIGCONT)
         ballast.unlink()
     until("the disk has space", lambda: "AGENT_DISK_FULL" not in bed.text("status", status=None))
     bed.cli("stack", "rollback", "brimful")
