@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "scheduler/state/backups/backup_groups.h"
 #include "scheduler/state/backups/backup_holds.h"
-#include "scheduler/state/backups/earlier_backups.h"
 #include "scheduler/state/points/point_change.h"
 #include "scheduler/state/backups/recovery.h"
 #include "scheduler/state/volumes/volume_change.h"
@@ -209,7 +208,8 @@ const char *backups_fault(const struct state *state) {
          strlen(target->recovery_notes) > RECOVERY_NOTES_MAX))
         return "the recovery is malformed";
     for (const struct point *p = NULL; (p = state_point_next(state, p ? p->number : 0));) {
-        if (p->earlier && (!point_is_backup(p) || !state_earlier_backups(state, p->earlier) || p->pinned || p->staged))
+        if (p->earlier &&
+            (!point_is_backup(p) || !slab_get(&state->earlier_backups, p->earlier) || p->pinned || p->staged))
             return "an earlier volume backup is malformed";
         if (!point_is_current_backup(p)) continue;
         if (p->removing || backup_point_id(p->snapshot) != p->id || !state_backup_repository(state, p->role))

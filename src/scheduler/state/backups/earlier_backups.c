@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "scheduler/state/backups/backup_holds.h"
-#include "scheduler/state/backups/backup_status.h"
 #include "scheduler/state/points/point_change.h"
 #include "scheduler/state/points/volume_jobs.h"
 #include "scheduler/state/state_private.h"
@@ -33,7 +32,9 @@ bool earlier_backups_are_kept(const struct state *state, const struct earlier_ba
 
 /* Returns the backup that a job restores, or NULL. */
 static const struct point *backup_of_job(const struct state *state, const struct volume_job *job) {
-    return volume_job_reads_backups(state, job) ? state_point(state, volume_job_item(state, job, 0)->point) : NULL;
+    const struct volume_job_item *first = volume_job_restores(job) ? volume_job_item(state, job, 0) : NULL;
+    const struct point *point = first ? state_point(state, first->point) : NULL;
+    return point && point_is_backup(point) ? point : NULL;
 }
 
 const struct volume_job *restore_with_other_key(const struct state *state, const struct point *backup) {
