@@ -11,8 +11,9 @@ import pytest
 from cluster import Cluster, SetUpFailed
 from run_cli import ANY, TOP, run_cli
 
-sys.path.append(str(TOP / "tools" / "dev"))
+sys.path += [str(TOP / "tools" / directory) for directory in (".", "dev", "suite")]
 from ctest_counts import count  # noqa: E402
+from inputs import Sources  # noqa: E402
 from judge import judge  # noqa: E402
 from marks import needs_root
 
@@ -40,6 +41,18 @@ def checkout(tmp_path: pathlib.Path) -> pathlib.Path:
     (top / "tests").mkdir()
     (top / "tests" / "costs.tsv").touch()
     return top
+
+
+@pytest.mark.parametrize("line", ["from kit import part", "from kit import (\n    other as o,\n    part,\n)",
+                                  "import os, kit.part", "from kit.part import (\n    name,\n)",
+                                  "from .kit.part import name"])
+def test_a_program_is_made_of_the_modules_that_it_imports(line, tmp_path):
+    tree = ["tests/program.py", "tests/kit/part.py", "tests/kit/unused.py"]
+    (tmp_path / "tests/kit").mkdir(parents=True)
+    for name in tree:
+        (tmp_path / name).touch()
+    (tmp_path / tree[0]).write_text(f"{line}\n")
+    assert Sources(tmp_path, tree).closure(tree[:1]) == set(tree[:2])
 
 
 def test_the_cli_must_exit_with_the_status_that_is_named():

@@ -6,13 +6,13 @@ import functools
 import hashlib
 import posixpath
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from programs import Program
 
 INCLUDE = re.compile(r'^\s*#\s*include "(.+?)"', re.M)
-IMPORT = re.compile(r"^\s*(?:from ([\w.]+) )?import (\w+)", re.M)
+IMPORT = re.compile(r"^\s*(?:from ([\w.]+) )?import (\([^)]*\)|[\w., ]+)", re.M)
 FILE_NAME = re.compile(r'"/?((?:[\w-]+/)*[\w-]+\.[a-z.]+)"')
 BUILD_STEP = re.compile(r"^build (.+?)(?<!\$): \S+(.*)((?:\n  .*)*)", re.M)
 OPTIONS = re.compile(r"^  (?:FLAGS|DEFINES|INCLUDES|LINK_FLAGS|LINK_LIBRARIES|COMMAND) = .*", re.M)
@@ -25,6 +25,17 @@ KNOWN_BY_NAME = ("tests/", "tools/", "docs/")       # A test's "index.html" is i
 
 def _ninja_paths(text: str) -> list[str]:
     return [re.sub(r"\$(.)", r"\1", word) for word in UNESCAPED_SPACE.split(text.strip()) if word not in ("|", "||")]
+
+
+def _imported_paths(text: str) -> Iterator[str]:
+    """Yields the path of each module that Python source may import. A name from a package may be a module too."""
+    for parent, names in IMPORT.findall(text):
+        package = parent.lstrip(".").replace(".", "/")
+        if package:
+            yield package
+        for words in map(str.split, names.strip("()").split(",")):
+            if words:
+                yield posixpath.join(package, words[0].replace(".", "/"))
 
 
 class Sources:
@@ -51,8 +62,7 @@ class Sources:
             return []
         text = (self.top / name).read_text(errors="replace")
         if name.endswith(".py"):
-            modules = [parent.replace(".", "/") or module for parent, module in IMPORT.findall(text)]
-            mentions = [module + ending for module in modules for ending in (".py", "/__init__.py")]
+            mentions = [module + ending for module in _imported_paths(text) for ending in (".py", "/__init__.py")]
             mentions += FILE_NAME.findall(text)
         else:
             mentions = INCLUDE.findall(text)
