@@ -22,3 +22,6 @@ conclave_pytest(test_year_model test_year_model.py 60)
 # The campaign links its own static program. This target subjects the source to the warnings and to lint.
 add_library(campaign_part OBJECT product/part.c product/drbd/store.c)
 target_link_libraries(campaign_part PRIVATE conclave_options)
+add_test(NAME campaign_year COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/year/week.py")
+set_tests_properties(campaign_year PROPERTIES LABELS integration TIMEOUT 900 RUN_SERIAL ON SKIP_RETURN_CODE 77
+  ENVIRONMENT "CONCLAVE_BIN=$<TARGET_FILE:conclave>")

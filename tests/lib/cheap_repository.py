@@ -26,12 +26,17 @@ def _sealed(key: bytes, document: dict) -> bytes:
     return nonce + text + Poly1305.generate_tag(key[48:] + pad, text)
 
 
+def cheap_key(master_key: dict, password: str) -> dict:
+    """The content of a key file. `master_key` is what `restic cat masterkey` prints."""
+    salt = os.urandom(64)
+    sealed = _sealed(hashlib.scrypt(password.encode(), salt=salt, n=128, r=1, p=1, dklen=64), master_key)
+    return {"kdf": "scrypt", "N": 128, "r": 1, "p": 1, "salt": _encoded(salt), "data": _encoded(sealed)}
+
+
 def create(path: pathlib.Path, password: str) -> None:
-    master, salt = os.urandom(64), os.urandom(64)
-    derived = hashlib.scrypt(password.encode(), salt=salt, n=128, r=1, p=1, dklen=64)
+    master = os.urandom(64)
     keys = {"encrypt": _encoded(master[:32]), "mac": {"k": _encoded(master[32:48]), "r": _encoded(master[48:])}}
-    key = {"kdf": "scrypt", "N": 128, "r": 1, "p": 1, "salt": _encoded(salt), "data": _encoded(_sealed(derived, keys))}
-    stored = json.dumps(key).encode()
+    stored = json.dumps(cheap_key(keys, password)).encode()
     for name in "data", "index", "keys", "locks", "snapshots":
         (path / name).mkdir(parents=True, exist_ok=True)
     (path / "keys" / hashlib.sha256(stored).hexdigest()).write_bytes(stored)

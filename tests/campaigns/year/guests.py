@@ -2,6 +2,7 @@
 """The workers of the DRBD profile: Debian guests with their own kernels, and the simulated date."""
 
 import contextlib
+import functools
 import pathlib
 import shlex
 import shutil
@@ -14,6 +15,7 @@ from testbed.powered import EXT4_IOC_SHUTDOWN, NO_LOG_FLUSH
 from tutorial_steps import recommended_packages
 from uml import debian_host, kit
 
+from year.hosts import GuestFactory, address_of
 from year.wall_clock import PAIR, WallClock
 
 DISK_MB = 3072  # The system takes about a third.
@@ -27,11 +29,12 @@ TABLE_UPDATE = f"""
 """
 
 
-def downloads() -> str:
-    """Fetches all that needs the network. Returns the guests' root directory."""
+def prepare() -> GuestFactory:
+    """Fetches all that needs the network."""
     kit.kernel(debian_host.LINUX)
     kit.nftables_modules()
-    return debian_root(*debian_host.PACKAGES, *recommended_packages())
+    packages = "wireguard-go", *debian_host.PACKAGES, *recommended_packages()
+    return functools.partial(GuestHost, debian_root(*packages))
 
 
 @contextlib.contextmanager
@@ -61,15 +64,15 @@ class _Guest(debian_host.DebianHost):
 
 
 class GuestHost:
-    """Offers what the campaign uses of hosts.NamespaceHost. `image` is its disk, which may exist already."""
+    """A hosts.Host. `image` is its disk, which may exist already."""
 
-    def __init__(self, where: pathlib.Path, root: str, name: str, address: str, image: pathlib.Path, clock: WallClock):
-        self.name, self.address, self._where, self._table = name, address, where, clock.table(name)
+    def __init__(self, root: str, where: pathlib.Path, name: str, image: pathlib.Path, clock: WallClock):
+        self.name, self.address, self._where, self._table = name, address_of(name), where, clock.table(name)
         self._is_started = False
         image.touch()
         (where / f"{name}.disk").symlink_to(image)
         with _system(root, clock.library, self._table) as files:
-            self._guest = _Guest(_Bridge(), files, where, name, address)
+            self._guest = _Guest(_Bridge(), files, where, name, self.address)
         clock.listeners.append(self._clock_update)
 
     def _clock_update(self) -> None:

@@ -6,6 +6,8 @@ import os
 import pathlib
 import ssl
 import struct
+from collections.abc import Callable
+from typing import Protocol
 
 from cluster import Endpoint
 from images import tool
@@ -16,7 +18,6 @@ from testbed.packaged import Packaged, PackagedHost
 from testbed.powered import EXT4_IOC_SHUTDOWN, NO_LOG_FLUSH
 from tutorial_steps import file_write
 
-from year.guests import GuestHost
 from year.wall_clock import WallClock
 
 DISK_SIZE = "2G"
@@ -35,6 +36,23 @@ DEVICES = """
 
 def address_of(name: str) -> str:
     return f"10.0.0.{name.removeprefix('h')}"
+
+
+class Host(Protocol):
+    name: str
+    address: str
+
+    def sh(self, line: str, status: int | None = 0) -> str: ...
+    def install(self, package: pathlib.Path) -> None: ...
+    def boot(self, address: str) -> None: ...
+    def power_off(self, seconds: float) -> None: ...
+    def release_disk(self) -> None: ...
+    def fail_disk(self) -> None: ...
+    def drop_unsynced_writes(self) -> None: ...
+
+
+# Creates a host that is off, from the run's directory, a name, a disk image and the clock.
+GuestFactory = Callable[[pathlib.Path, str, pathlib.Path, WallClock], Host]
 
 
 class NamespaceHost(PackagedHost):
@@ -67,17 +85,14 @@ class NamespaceHost(PackagedHost):
         self.attach_disk(self._image)
 
 
-Host = NamespaceHost | GuestHost
-
-
 class Hosts(Packaged):
-    """With `guest_root`, the hosts without a master are guests, which have DRBD."""
+    """With `guests`, the hosts without a master have their own kernels, and DRBD."""
 
     host_type = NamespaceHost
 
-    def __init__(self, layout: Layout, root: str, guest_root: str | None, clock: WallClock, settings: str):
+    def __init__(self, layout: Layout, root: str, guests: GuestFactory | None, clock: WallClock, settings: str):
         super().__init__(layout, root, [f"h{number + 1}" for number in range(layout.agents)], settings)
-        self.clock, self.images, self.guest_root = clock, layout.where / "disks", guest_root
+        self.clock, self.images, self._guests = clock, layout.where / "disks", guests
         self.program: pathlib.Path | None = None  # replaces the build's own in the package
         self._saved: tuple[list[str], list[str]] | None = None
 
@@ -90,13 +105,13 @@ class Hosts(Packaged):
         host.attach_disk(self.image(name))
         return host
 
-    def _add_guest(self, name: str) -> GuestHost:
-        guest = GuestHost(self.layout.where, self.guest_root, name, address_of(name), self.image(name), self.clock)
+    def _add_guest(self, name: str) -> Host:
+        guest = self._guests(self.layout.where, name, self.image(name), self.clock)
         self.machines = [*self.machines, guest]
         return guest
 
     def install_new(self, name: str, is_master: bool) -> Host:
-        if is_master or not self.guest_root:
+        if is_master or not self._guests:
             return self.install(name, address_of(name))
         guest = self._add_guest(name)
         guest.boot(guest.address)
@@ -129,7 +144,7 @@ class Hosts(Packaged):
         if self._saved:
             names, masters = self._saved
             for name in names:
-                host = self._add_guest(name) if self.guest_root and name not in masters else self.add(name)
+                host = self._add_guest(name) if self._guests and name not in masters else self.add(name)
                 host.boot(address_of(name))
             self._masters = [host for host in self.machines if host.name in masters]
             return

@@ -12,12 +12,12 @@ from year.trends import BOUNDS, trends
 TIME = f"""\
 Followed the simulated date: schedules, the retention of backups, certificates, and the ages of files.
 Scaled by settings: trash_keep_ms 3m, history_tasks 50, --keep-last {KEEP_LAST}, the masters' segment-mb 1 and
-  snapshot-mb 1, and the agents' keep 20.
+  snapshot-mb 1, and the agents' keep 20. Each restic repository got a second key with a cheap derivation.
 Not scaled: all that uses a monotonic clock, such as timeouts, retries, alert delays, site checks, scrubbing and
   agent_forget_ms. Hourly work ran once a day. restic, the S3 server and the containers had the real date."""
 NOT_COVERED = """\
-Not covered: a failing or full disk, replicated volumes, machine drills, accidents that overlap, an upgrade to
-  different code, and the rule that one team's work delays another's only by a bounded time."""
+Not covered: a full disk, accidents that overlap, an upgrade to different code, and the rule that one team's work
+  delays another's only by a bounded time."""
 
 
 def _counted(names: Iterable[str]) -> str:

@@ -7,6 +7,7 @@ import pickle
 import shutil
 from typing import NamedTuple
 
+from cluster import TOP
 from images import tool
 
 from year.record import Record
@@ -23,6 +24,10 @@ class State(NamedTuple):
     tokens: dict[str, str]
 
 
+def directory(name: str) -> pathlib.Path:
+    return TOP / "build" / f"{name}-saved"
+
+
 def copy(source: pathlib.Path, target: pathlib.Path, *names: str) -> None:
     for name in names:
         if (source / name).exists():
@@ -30,9 +35,10 @@ def copy(source: pathlib.Path, target: pathlib.Path, *names: str) -> None:
             tool("cp", "-aT", "--sparse=always", source / name, target / name)
 
 
-def save(site: Site, directory: pathlib.Path) -> None:
+def save(site: Site, name: str) -> None:
     """The previous save stays until this one is complete."""
-    state, new = pickle.dumps(State(site.record, site.hosts.describe(), site.tokens)), directory.with_suffix(".new")
+    state = pickle.dumps(State(site.record, site.hosts.describe(), site.tokens))
+    new = directory(name).with_suffix(".new")
     site.alerts.respond = lambda _: (503, {})  # The shutdown is not a part of the year.
     with concurrent.futures.ThreadPoolExecutor() as pool:
         list(pool.map(lambda host: host.power_off(180), site.machines))
@@ -42,10 +48,10 @@ def save(site: Site, directory: pathlib.Path) -> None:
     shutil.rmtree(new, ignore_errors=True)
     copy(site.where, new, *EARLY, STORAGE, REGISTRY)
     (new / "state").write_bytes(state)
-    shutil.rmtree(directory, ignore_errors=True)
-    new.rename(directory)
+    shutil.rmtree(directory(name), ignore_errors=True)
+    new.rename(directory(name))
 
 
-def load(directory: pathlib.Path) -> State:
-    state: State = pickle.loads((directory / "state").read_bytes())
+def load(name: str) -> State:
+    state: State = pickle.loads((directory(name) / "state").read_bytes())
     return state

@@ -20,8 +20,9 @@ from testbed.core import Result
 from tutorial_steps import mirror_use
 from webhook_receiver import Receiver
 
+from year import cheap_keys
 from year.authority import Authority
-from year.hosts import Host, Hosts
+from year.hosts import GuestFactory, Host, Hosts
 from year.plan import PROFILES
 from year.record import TABLES, Alert, Command, Record
 from year.retention import KEEP_LAST
@@ -89,11 +90,11 @@ class Site(Production):
     storage: S3
     alerts: Webhook
 
-    def __init__(self, where: pathlib.Path, root: str, guest_root: str | None, record: Record, clock: WallClock):
+    def __init__(self, where: pathlib.Path, root: str, guests: GuestFactory | None, record: Record, clock: WallClock):
         self.record, self.clock, self.profile = record, clock, PROFILES[record.profile]
         super().__init__(where, root, masters=MASTERS, hosts=MASTERS + self.profile.workers)
         settings = SETTINGS.format(self.profile.cluster_certificate_days)
-        self.hosts = Hosts(self.hosts.layout, root, guest_root, clock, settings)
+        self.hosts = Hosts(self.hosts.layout, root, guests, clock, settings)
         self.image = "traffic:1"
         self.destroyed: dict[str, float] = {}  # hosts that no longer start, with the simulated time of their end
 
@@ -190,7 +191,12 @@ class Site(Production):
         flags = "--no-run", "--schedule", NIGHTLY, "--keep-last", KEEP_LAST
         self.cli("backup", "setup", self.storage.url, *flags, **self.storage.env)
         self.cli("backup", "run")
-        self.record.recovery_key = self.must("backup", "key").strip()
+        self.recovery_key_adopt(self.must("backup", "key").strip())
+
+    def recovery_key_adopt(self, key: str) -> None:
+        self.record.recovery_key = key
+        for role in None, "shop":
+            cheap_keys.add(self.storage, key, role)
 
     def power_cut(self, host: Host) -> None:
         self.cut_power(host)
