@@ -79,7 +79,7 @@ def points(bed, cause):
 def held(bed, machine, steps, *words, status=0):
     """Runs the block while a `volume` command is held at a step. The command must then exit with `status`."""
     holder = ["python3", "-S", shutil.copy(crash_points.__file__, bed.where), SOCKET, "/run/held", *steps]
-    machine.run(f"rm -f {SOCKET} /run/held; setsid {shlex.join(holder)} >/dev/null 2>&1 &")
+    machine.run(f"rm -f {SOCKET} /run/held; setsid {shlex.join(holder)} >/dev/null 2>&1 & echo $! >/run/holder")
     until("the holder listens", lambda: machine.attempt(f"test -S {SOCKET}")[0] == 0)
     with bed.spawn("volume", *words) as client:
         try:
@@ -91,6 +91,17 @@ def held(bed, machine, steps, *words, status=0):
             client.kill()
     assert client.returncode == status, output
     say(f"{words[0]}, interrupted {steps[-1]}: {output}")
+
+
+def test_a_snapshot_outlasts_the_loss_of_the_secondary(bed):
+    up(bed, replicated=True)
+    primary, secondary = sides(bed)
+    write(bed, "one")
+    with held(bed, primary, ["before snapshot pass"], "snapshot", VOLUME):
+        secondary.power_cut()
+        write(bed, "two")  # This completes once the masters have raised the epoch.
+        primary.run("kill $(cat /run/holder)")
+    assert len(points(bed, "manual")) == 1
 
 
 def test_failovers_and_conversions(bed):

@@ -37,11 +37,13 @@ static uint64_t pause_limit_ms(const struct snapshot_job *job) {
 
 /* ---- volumes ---- */
 
+/* Each change of the secondary raises the epoch, but leaves the primary's files as they are. Only a resync could change
+ * them, and the side does not serve during one. */
 static bool volume_is_target(struct volume *volume, const Conclave__PointLink__Target *target) {
     struct replica_standing side;
     bool has_side = volume_side(volume, &side);
     if (target->has_epoch)
-        return has_side && side.serves && side.epoch == target->epoch && uuid_same(side.mark, target->mark.data);
+        return has_side && side.serves && side.epoch >= target->epoch && uuid_same(side.mark, target->mark.data);
     if (volume_refresh(volume, NULL) != 0 || volume_is_superseded(volume) || volume->load) return false;
     const struct volume_precondition expected = {EXPECT(MARK), target->mark.data, target->generation};
     return volume_judge(&volume->state, &expected) < VOLUME_IS_MISSING;
@@ -337,14 +339,12 @@ static int item_prepare(struct snapshot_job *job, struct snapshot_item *item) {
 static void item_send(struct snapshot_job *job, const struct snapshot_item *item) {
     const Conclave__PointLink__Target *target = item->order->volume;
     const char *boot = job->owner->options.store->boot_id;
+    struct replica_standing side = {.run = ""};
+    if (target->has_epoch) CHECK(volume_side(item->volume, &side));
     const uint64_t history[] = {hash64_of(boot, strlen(boot)), hash64_of(target->mark.data, target->mark.len),
-                                target->generation, target->has_epoch ? target->epoch + 1 : 0};
+                                target->generation, target->has_epoch ? side.epoch + 1 : 0};
     struct capture_volume message = {.place = item->volume->place, .history = hash64_of(history, sizeof history)};
-    struct replica_standing side;
-    if (target->has_epoch) {
-        CHECK(volume_side(item->volume, &side));
-        (void)snprintf(message.run, sizeof message.run, "%s", side.run);
-    }
+    (void)snprintf(message.run, sizeof message.run, "%s", side.run);
     (void)point_path(item->volume->place.parent, POINT_NEW_PREFIX, item->order->point, message.staged);
     if (item->previous) memcpy(message.previous, item->previous->path, sizeof message.previous);
     copier_write(job->copier, (const uint8_t *)&message, sizeof message);
