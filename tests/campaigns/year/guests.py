@@ -42,7 +42,8 @@ def _system(root: str, library: pathlib.Path, table: pathlib.Path) -> Iterator[p
     with debian_host.bootable(root) as files:
         shutil.copy(library, files / "usr/lib/year-clock.so")
         (files / "etc/ld.so.preload").write_text("/usr/lib/year-clock.so\n")
-        (files / "etc/rc.early").write_text(f"cp {table} /etc/year-clock\n")
+        (files / "etc/rc.early").write_text(TABLE_UPDATE.format(table=table))
+        shutil.copy(table, files / "etc/year-clock")
         override = files / "etc/systemd/system/systemd-reboot.service.d/end.conf"
         override.parent.mkdir()
         override.write_text(REBOOT_OVERRIDE)
@@ -73,6 +74,7 @@ class GuestHost:
         (where / f"{name}.disk").symlink_to(image)
         with _system(root, clock.library, self._table) as files:
             self._guest = _Guest(_Bridge(), files, where, name, self.address)
+        self._guest.pin(int(name.removeprefix("h")))
         clock.listeners.append(self._clock_update)
 
     def _clock_update(self) -> None:
