@@ -308,7 +308,7 @@ def test_stacks_of_privileged_users_are_adopted(bed, drained):
     bed.user("former", "admin")
     bed.cli("secret", "set", "proxy-token", stdin=bed.tokens["viewer"], user="former")
     example = TOP / "examples/proxy"
-    files = "-f", example / "compose.yaml", "-f", example / "no-failover.yaml"
+    files = "-f", example / "compose.yaml", "-f", example / "no-failover.yaml", "-f", example / "polling.yaml"
     bed.cli("compose", *files, "up", "--no-start", user="former")
     bed.cli("user", "rm", "former")
     deploy_hook(bed, "second")
