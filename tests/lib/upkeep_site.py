@@ -130,7 +130,7 @@ class UpkeepSite(Testbed):
 
     def versions(self) -> dict[str, str]:
         """The version of the installed package, by host."""
-        return {host.name: host.sh("dpkg-query -Wf '${Version}' conclave") for host in self.machines}
+        return {host.name: host.sh("dpkg-query -Wf '${Version}' conclave").strip() for host in self.machines}
 
     def package_variant(self, version: str, change: Callable[[pathlib.Path], object] = bool) -> pathlib.Path:
         """Repacks the build's package. The program reports `version`, and `change` may edit the unpacked files."""

@@ -14,7 +14,8 @@ FILER = "http://127.0.0.1:8888/buckets/backups/site"  # where SeaweedFS keeps th
 
 def add(storage: S3, recovery_key: str, role: str | None) -> None:
     """Adds a second key with the same password. restic tries keys in the order of their names, so it comes first."""
-    key = cheap_key(json.loads(storage.restic(recovery_key, role, "cat", "masterkey")), password(recovery_key, role))
+    master_key = json.loads(storage.restic(recovery_key, role, "cat", "--no-lock", "masterkey"))
+    key = cheap_key(master_key, password(recovery_key, role))
     files = (json.dumps(key | {"hostname": str(number)}).encode() for number in itertools.count())
     file = next(one for one in files if hashlib.sha256(one).hexdigest().startswith("0000"))
     url = f"{FILER}/{repository_of(recovery_key, role)}/keys/{hashlib.sha256(file).hexdigest()}"

@@ -84,6 +84,7 @@ class Record:
     last_row: int = 0
     added_hosts: int = 0
     recovery_key: str = ""
+    earlier_key: str = ""  # from before the rotation
     backups: set[float] = dataclasses.field(default_factory=set)  # the simulated times of all that were ever listed
     versions: dict[str, int] = dataclasses.field(default_factory=lambda: {"shop": 1, "blog": 1})  # of each team's site
     ongoing: set[str] = dataclasses.field(default_factory=set)  # accidents of several days

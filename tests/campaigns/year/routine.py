@@ -142,7 +142,7 @@ def cert_rotate(life: "Life", choice: int) -> None:
 def key_rotate(life: "Life", choice: int) -> None:
     file = life.site.where / f"recovery-{life.record.day}.key"
     life.site.order(ROUTINE, "key", "rotate", "--save-key", file)
-    life.site.recovery_key_adopt(file.read_text().strip())
+    life.site.recovery_key_adopt()
     life.record.backups.clear()  # The new repositories begin empty.
 
 

@@ -191,10 +191,11 @@ class Site(Production):
         flags = "--no-run", "--schedule", NIGHTLY, "--keep-last", KEEP_LAST
         self.cli("backup", "setup", self.storage.url, *flags, **self.storage.env)
         self.cli("backup", "run")
-        self.recovery_key_adopt(self.must("backup", "key").strip())
+        self.recovery_key_adopt()
 
-    def recovery_key_adopt(self, key: str) -> None:
-        self.record.recovery_key = key
+    def recovery_key_adopt(self) -> None:
+        key = self.must("backup", "key").strip()
+        self.record.earlier_key, self.record.recovery_key = self.record.recovery_key, key
         for role in None, "shop":
             cheap_keys.add(self.storage, key, role)
 
@@ -213,7 +214,11 @@ class Site(Production):
         """Restores a backup of the database into a new volume, and starts a second server on it."""
         port, volume = postgres.PORT + 1, f"rows_{self.record.day}_{point}"
         stack = {"services": {"db": database_service(volume, port)}, "volumes": {volume: {"external": True}}}
-        self.order(reason, "volume", "restore", VOLUME, "--from", point, "--as", volume, user="shop")
+        words = "volume", "restore", VOLUME, "--from", point, "--as", volume
+        if any(one["id"] == point and "key_generation" in one for one in self._points()):
+            (self.where / "earlier.key").write_text(self.record.earlier_key)
+            words += "--key-file", self.where / "earlier.key"
+        self.order(reason, *words, user="shop")
         self.order(reason, *self.up_words("rescue", "shop", stack), user="shop")
         with self.until("the restored database", lambda: postgres.Connection((FLOATING, port)), pause=0.5) as server:
             yield server
@@ -224,7 +229,9 @@ class Site(Production):
         volumes = self.get("backups/status")["volumes"]
         return self.host(next(one["machine"] for one in volumes if one["name"] == VOLUME))
 
+    def _points(self) -> list[dict[str, Any]]:
+        return list(self.json("volume", "history", VOLUME).get("points", []))
+
     def volume_backups(self) -> dict[str, float]:
         """The simulated time of each of the database's backups, by ID."""
-        points = self.json("volume", "history", VOLUME).get("points", [])
-        return {one["id"]: int(one["created_wall_ms"]) / 1000 for one in points if one["kind"] == "backup"}
+        return {one["id"]: int(one["created_wall_ms"]) / 1000 for one in self._points() if one["kind"] == "backup"}
