@@ -105,7 +105,13 @@ class Services:
                                       "deploy": {"replicas": 2, "restart_policy": {"delay": "100ms"}}})
         self._when("flaky", ready=2, reason=r"2 copies have exited up to 2 times in a row, .*; it is running again, .* 60 s\.")
         self._change("POST", "flaky/scale", {"count": 1})
-        self._when("flaky", reason=r"1 copy has exited 2 times in a row, most recently on a\d .*")
+        [copy] = self._when("flaky", reason=r"1 copy has exited 2 times in a row, most recently on a\d .*")["copies"][:1]
+        # The successor of a copy that was stopped on purpose has not failed.
+        kill = {"framework_id": self._when("flaky")["services"][0]["framework"], "task_id": copy["task"]}
+        equal(ask(self.cluster.leading(), "POST", "commands/task_kill", kill)[0], 200)
+        got = get_when(self.master, "services/flaky", lambda got: got["copies"][0]["ready"] and got["copies"][0]["task"] != copy["task"])
+        equal(got["copies"][0]["failures"], 2)
+        check("exited" not in got["services"][0]["reason"], got["services"][0]["reason"])
         self._change("DELETE", "flaky")
 
     def a_long_page_comes_from_the_reader(self):

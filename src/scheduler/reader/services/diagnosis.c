@@ -80,7 +80,23 @@ static const struct task *halting_copy(const struct state *state, const struct s
     return task && task->state == TASK_KILLING ? task : NULL;
 }
 
+/* Whether a command or the shutdown of its host has ended a copy that was working. */
+static bool was_stopped(const struct task *copy) {
+    if (copy->has_healthy && !copy->healthy) return false;
+    return copy->state == TASK_GONE || copy->state == TASK_KILLED;
+}
+
+/* A slot keeps its count of failures when a later copy is stopped. The next copy has not failed, though. */
+static bool failures_are_past(const struct state *state, const struct slot *slot) {
+    const struct task *last = slot_end(state, slot, 0), *earlier;
+    if (!last || !was_stopped(last)) return false;
+    for (unsigned i = 1; (earlier = slot_end(state, slot, i)); i++)
+        if (!was_stopped(earlier)) return earlier->number < last->number;
+    return false;
+}
+
 static bool is_crashing(const struct exam *e, const struct slot *slot) {
+    if (slot->failures && failures_are_past(e->view->state, slot)) return false;
     if (!slot->ready_ms) return slot->failures > 0 && !slot->stop_ms;
     return slot->failures > 1 && e->view->soft->cluster_ms < slot->ready_ms + SERVICE_SETTLED_MS;
 }
