@@ -121,6 +121,7 @@ CONCURRENT = {
     "incidents": """
         conclave incidents
         conclave incidents 999999 => 1 not found
+        conclave stats
     """,
     "proxy": """
         conclave proxy status => 1 not deployed
