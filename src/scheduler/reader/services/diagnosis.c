@@ -15,6 +15,7 @@
 #include "scheduler/reader/services/blockers.h"
 #include "scheduler/reader/services/needs.h"
 #include "scheduler/reader/services/order_reasons.h"
+#include "scheduler/reader/services/past_failures.h"
 #include "scheduler/reader/services/pull_reasons.h"
 #include "scheduler/reader/services/room_reasons.h"
 #include "scheduler/reader/services/spread.h"
@@ -78,21 +79,6 @@ static bool is_running(const struct task *task) {
 static const struct task *halting_copy(const struct state *state, const struct slot *slot) {
     const struct task *task = state_task(state, slot->task ? slot->task : slot->old_task);
     return task && task->state == TASK_KILLING ? task : NULL;
-}
-
-/* Whether a command or the shutdown of its host has ended a copy that was working. */
-static bool was_stopped(const struct task *copy) {
-    if (copy->has_healthy && !copy->healthy) return false;
-    return copy->state == TASK_GONE || copy->state == TASK_KILLED;
-}
-
-/* A slot keeps its count of failures when a later copy is stopped. The next copy has not failed, though. */
-static bool failures_are_past(const struct state *state, const struct slot *slot) {
-    const struct task *last = slot_end(state, slot, 0), *earlier;
-    if (!last || !was_stopped(last)) return false;
-    for (unsigned i = 1; (earlier = slot_end(state, slot, i)); i++)
-        if (!was_stopped(earlier)) return earlier->number < last->number;
-    return false;
 }
 
 static bool is_crashing(const struct exam *e, const struct slot *slot) {
