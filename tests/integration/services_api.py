@@ -110,7 +110,7 @@ class Services:
         kill = {"framework_id": self._when("flaky")["services"][0]["framework"], "task_id": copy["task"]}
         equal(ask(self.cluster.leading(), "POST", "commands/task_kill", kill)[0], 200)
         got = get_when(self.master, "services/flaky", lambda got: got["copies"][0]["ready"] and got["copies"][0]["task"] != copy["task"])
-        equal(got["copies"][0]["failures"], 2)
+        equal(got["copies"][0]["failures"], 0)
         check("exited" not in got["services"][0]["reason"], got["services"][0]["reason"])
         self._change("DELETE", "flaky")
 

@@ -17,6 +17,8 @@
 #define STATUS_ARENA  (1u << 20)
 #define CALM_CHECK_MS 5000 /* the longest that calm_begin allows for one check */
 
+#define ORDERLY_STOP_LEVEL 6
+
 /* ---- phases ---- */
 
 struct service *service_revise(struct apply *a, uint64_t number) {
@@ -217,6 +219,15 @@ static void local_restarts_follow(struct apply *a, struct slot *slot, const stru
     update_fail(a, state_service(a->state, slot->service), task->number, why);
 }
 
+/* A row of failures ends when a copy has worked for the policy's window, or is stopped on purpose while it works. */
+static bool failures_are_over(const struct state *state, const struct slot *slot, const struct task *task) {
+    if (!slot->ready_ms || state_service(state, slot->service)->job) return false; /* a job must use up its attempts */
+    uint64_t window_ms = state_version(state, slot->version)->policy.restart.window_ms;
+    if (state->cluster_ms >= time_add(slot->ready_ms, window_ms)) return true;
+    return state_config(state)->level >= ORDERLY_STOP_LEVEL && task->number == slot->task &&
+           (task->kill_wanted || copy_halts(state, task));
+}
+
 static void copy_follow(struct apply *a, struct task *task) {
     const struct slot *found = state_slot_of_task(a->state, task->number);
     bool killed = task->kill_wanted || (task->state == TASK_KILLED && task->mesos_reason != MESOS_REASON_NONE);
@@ -238,12 +249,10 @@ static void copy_follow(struct apply *a, struct task *task) {
     if (task_state_terminal(task->state) && copy_version(a->state, task)->parsed->n_networks)
         guests_kill(a, service, task);
     struct slot *slot = slot_change(a->state, found->number);
-    uint64_t window_ms = state_version(a->state, slot->version)->policy.restart.window_ms;
-    bool job = service->job; /* a long run that fails must still use up its attempts */
     if (restarts.count && task->number == slot->task) local_restarts_follow(a, slot, task, restarts.failures);
     if (check.passed) slot->checked = true;
     if (spent) slot->spent_ms = slot_time(a->state->cluster_ms);
-    if (!job && slot->ready_ms && a->state->cluster_ms >= time_add(slot->ready_ms, window_ms)) slot->failures = 0;
+    if (failures_are_over(a->state, slot, task)) slot->failures = 0;
     if (task_state_terminal(task->state)) {
         if (task->number == slot->task && build_volumes_take(a, slot, task))
             slot->task = slot->stop_ms = 0;

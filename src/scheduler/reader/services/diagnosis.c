@@ -15,7 +15,6 @@
 #include "scheduler/reader/services/blockers.h"
 #include "scheduler/reader/services/needs.h"
 #include "scheduler/reader/services/order_reasons.h"
-#include "scheduler/reader/services/past_failures.h"
 #include "scheduler/reader/services/pull_reasons.h"
 #include "scheduler/reader/services/room_reasons.h"
 #include "scheduler/reader/services/spread.h"
@@ -82,7 +81,6 @@ static const struct task *halting_copy(const struct state *state, const struct s
 }
 
 static bool is_crashing(const struct exam *e, const struct slot *slot) {
-    if (slot->failures && failures_are_past(e->view->state, slot)) return false;
     if (!slot->ready_ms) return slot->failures > 0 && !slot->stop_ms;
     return slot->failures > 1 && e->view->soft->cluster_ms < slot->ready_ms + SERVICE_SETTLED_MS;
 }
