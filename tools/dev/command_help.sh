@@ -15,7 +15,7 @@ bench)
 calls | differential | scale) runner=("tests/$1/$1.py") ;;
 campaign)
     runner=(tests/campaigns/campaign.py)
-    [[ ${2:-} != product ]] || runner=(tests/campaigns/product/main.py)
+    [[ ${2:-} != @(product|against|sites|year) ]] || runner=("tests/campaigns/$2/main.py")
     [[ ${2:-} != snapshots ]] || runner=(tests/campaigns/snapshots/consistency.py)
     ;;
 frameworks) runner=(examples/run.py) ;;
