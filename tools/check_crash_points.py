@@ -31,7 +31,6 @@ NOT_DURABLE = {
     "volumes/copier/direct_io.c": "ftruncate",              # a file without a name
     "volumes/copier/file_data.c": "pwrite ftruncate",       # inside a directory that counts only once it is renamed
     "volumes/copier/mirror_file.c": "renameat ftruncate",   # likewise
-    "common/tree.c": "renameat",                            # inside a directory that is being removed
 }
 
 

@@ -4,7 +4,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,20 +12,11 @@
 #include <unistd.h>
 
 #include "base/check.h"
-
-#define WALK_FDS 16
-
-static int entry_remove(const char *path, const struct stat *status, int type, struct FTW *walk) {
-    (void)status;
-    (void)type;
-    (void)walk;
-    (void)remove(path);
-    return 0;
-}
+#include "base/tree.h"
 
 void scratch_remove(struct scratch *scratch) {
     CHECK(scratch->lock_fd >= 0 && strstr(scratch->path, "/" SCRATCH_PREFIX));
-    (void)nftw(scratch->path, entry_remove, WALK_FDS, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+    (void)tree_remove(AT_FDCWD, scratch->path, NULL);
     (void)close(scratch->lock_fd);
     scratch->lock_fd = -1;
 }

@@ -4,7 +4,6 @@
 #include <curl/curl.h>
 #include <dirent.h>
 #include <errno.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -13,12 +12,12 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/tree.h"
 
 #define LISTING_MAX      (16u << 20)
 #define TIMEOUT_MS       20000
 #define DATA_LISTING_MAX (256u << 20)
 #define SFTP_DELETE_MS   3600000 /* the next attempt continues */
-#define WALK_FDS         16
 
 /* Returns the next ID in a listing, without a terminator, or NULL. */
 static const char *id_next(const char *at, const char *prefix) {
@@ -267,18 +266,9 @@ bool storage_count(struct restic *r, const char *directory, char *const *known, 
     return is_read;
 }
 
-static int entry_remove(const char *path, const struct stat *status, int type, struct FTW *walk) {
-    (void)status;
-    (void)type;
-    (void)walk;
-    return remove(path);
-}
-
 static bool local_delete(struct restic *r, const char *name) {
     const char *path = path_of(r, r->url.text, name);
-    if (!may_continue(r)) return false;
-    return nftw(path, entry_remove, WALK_FDS, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0 ||
-           (access(path, F_OK) != 0 && errno == ENOENT);
+    return may_continue(r) && path_remove(path, NULL) == 0;
 }
 
 /* sftp ignores the errors of files that are already gone, so a listing checks the result. */

@@ -9,9 +9,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "agent/common/tree.h"
 #include "agent/volumes/copier/cp.h"
 #include "base/check.h"
+#include "base/tree.h"
 
 enum { BLOCK = 512, CHECKSUM_AT = 148, CHECKSUM_BYTES = 8, MAGIC_AT = 257 };
 

@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #include "agent/store/task_dir.h"
-#include "agent/common/tree.h"
 #include "agent_fake_master.h"
+#include "base/tree.h"
 #include "scheduler/state/obligations.h"
 
 static struct fake_master master;

@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "agent/common/tree.h"
 #include "agent/store/admission.h"
+#include "base/tree.h"
 #include "scheduler/agents/twin_verdict.h"
 
 #define LOCAL_ADDRESS          "127.0.0.1"

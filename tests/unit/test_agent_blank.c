@@ -8,9 +8,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/common/tree.h"
 #include "agent/store/blank.h"
 #include "agent/store/task_dir.h"
+#include "base/tree.h"
 
 #define FIRST "containers/f/1.0.0"
 #define NEXT  "containers/f/2.0.0"

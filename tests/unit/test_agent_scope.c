@@ -12,7 +12,7 @@
 
 #include "agent/host/systemd_scope.h"
 #include "agent/host/tasks_scope.h"
-#include "agent/common/tree.h"
+#include "base/tree.h"
 
 static char root[64];
 

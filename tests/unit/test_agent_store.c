@@ -19,7 +19,7 @@
 #include "agent/host/strays.h"
 #include "agent/store/task_dir.h"
 #include "agent/store/task_table.h"
-#include "agent/common/tree.h"
+#include "base/tree.h"
 
 static char work[64];
 static struct err err;

@@ -1,11 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The parts of src/backup that need no restic: keys, targets, manifests and error classification. */
+ * The parts of src/backup that need no restic: keys, targets, manifests, errors and scratch directories. */
 #include "../lib/cmocka_all.h"
+
+#include <fcntl.h>
+#include <sched.h>
+#include <stdlib.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "backup/diagnosis.h"
 #include "backup/key.h"
 #include "backup/manifest.h"
+#include "backup/scratch.h"
 #include "base/array.h"
+#include "base/check.h"
 
 #define KEY   "0123-4567-89AB-CDEF-GHJK-MNPQ-RSTV-WXYZ"
 #define HEX32 "0123456789abcdef0123456789abcdef"
@@ -136,6 +146,31 @@ static void a_message_has_no_secrets_or_control_characters(void **state) {
     assert_string_equal(d.detail, "bad token *******?[0m");
 }
 
+/* Runs in a child. If the layers are on different file systems, a file and its directory have different devices. */
+static bool scratch_is_removed_from_an_overlay(void) {
+    struct scratch scratch;
+    CHECK(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0);
+    CHECK(mount("top", "/tmp", "tmpfs", 0, NULL) == 0 && chdir("/tmp") == 0);
+    CHECK(mkdir("lower", 0700) == 0 && mkdir("upper", 0700) == 0 && mkdir("work", 0700) == 0 &&
+          mkdir("all", 0700) == 0);
+    CHECK(mount("lower", "lower", "tmpfs", 0, NULL) == 0);
+    CHECK(mount("all", "all", "overlay", 0, "lowerdir=lower,upperdir=upper,workdir=work,xino=off") == 0);
+    CHECK(scratch_create(&scratch, "all", NULL) == 0);
+    CHECK(close(openat(scratch.lock_fd, "secret.key", O_CREAT | O_WRONLY | O_CLOEXEC, 0600)) == 0);
+    scratch_remove(&scratch);
+    return access(scratch.path, F_OK) != 0;
+}
+
+static void a_scratch_directory_is_removed_from_an_overlay(void **state) {
+    int status = -1;
+    (void)state;
+    if (geteuid() != 0) skip();
+    const pid_t child = fork();
+    if (child == 0) _exit(!scratch_is_removed_from_an_overlay());
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_key_copied_from_paper_is_accepted),
@@ -145,6 +180,7 @@ int main(void) {
         cmocka_unit_test(a_later_manifest_format_is_not_damage),
         cmocka_unit_test(retries_end_when_they_cannot_help),
         cmocka_unit_test(a_message_has_no_secrets_or_control_characters),
+        cmocka_unit_test(a_scratch_directory_is_removed_from_an_overlay),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "agent/lifecycle/disk_limits.h"
-#include "agent/common/tree.h"
 #include "../lib/resources_of.h"
+#include "base/tree.h"
 
 #define FILES 30000 /* more than one piece of work */
 

@@ -8,8 +8,8 @@
 
 #include "agent/lifecycle/host_watch.h"
 #include "agent/task/supervisor.h"
-#include "agent/common/tree.h"
 #include "base/clock.h"
+#include "base/tree.h"
 
 static unsigned changes;
 

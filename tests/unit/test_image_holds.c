@@ -8,8 +8,8 @@
 
 #include "agent/common/cache_files.h"
 #include "agent/common/preparer.h"
-#include "agent/common/tree.h"
 #include "agent/engine/image_holds.h"
+#include "base/tree.h"
 
 #define MINUTE 60000ull
 #define HOUR   (60 * MINUTE)

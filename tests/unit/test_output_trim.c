@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "agent/shim/output_trim.h"
-#include "agent/common/tree.h"
+#include "base/tree.h"
 
 #define KEEP (64u << 10)
 

@@ -14,8 +14,8 @@
 #include "agent/engine/recovery.h"
 #include "agent/host/strays.h"
 #include "agent/store/task_dir.h"
-#include "agent/common/tree.h"
 #include "../lib/launch_order.h"
+#include "base/tree.h"
 
 static char work[64];
 static struct store store;

@@ -14,8 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/common/tree.h"
 #include "agent/history/router_counters.h"
+#include "base/tree.h"
 #include "history_samples.h"
 
 #define T0   HISTORY_EPOCH_S

@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "agent/common/disk_usage.h"
-#include "agent/common/tree.h"
 #include "agent/volumes/volumes.h"
+#include "base/tree.h"
 
 #define MINUTE_US  UINT64_C(60000000)
 #define FILE_BYTES (1 << 20)

@@ -10,12 +10,12 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "agent/common/tree.h"
 #include "agent/volumes/copier/manifest.h"
 #include "agent/volumes/copier/mirror.h"
 #include "agent/volumes/copier/tar.h"
 #include "agent/volumes/copier/tree_copy.h"
 #include "base/rng.h"
+#include "base/tree.h"
 
 #define TAR "tar --sort=name --xattrs --pax-option=delete=atime,delete=ctime,exthdr.name=x -cf - -C"
 #define MB  (1 << 20)

@@ -2,10 +2,10 @@
 #include "agent/backups/backups.h"
 
 #include "agent/common/backup_files.h"
-#include "agent/common/tree.h"
 #include "base/clock.h"
 #include "base/lease.h"
 #include "base/log.h"
+#include "base/tree.h"
 #include "wire/protobuf.h"
 
 #define FRAME(name) CONCLAVE__LINK__FRAME_TYPE__##name

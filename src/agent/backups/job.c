@@ -20,7 +20,6 @@
 #include "agent/common/crash_point.h"
 #include "agent/common/disk_room.h"
 #include "agent/common/preparer.h"
-#include "agent/common/tree.h"
 #include "agent/images/transfer.h"
 #include "agent/volumes/point_export.h"
 #include "backup/manifest.h"
@@ -29,6 +28,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/tree.h"
 #include "wire/pushed_image.h"
 
 #define KIND(name)      CONCLAVE__BACKUP_LINK__ORDER__KIND__##name

@@ -15,13 +15,13 @@
 #include "agent/common/last_line.h"
 #include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
-#include "agent/common/tree.h"
 #include "agent/host/container_order.h"
 #include "agent/host/shim_image.h"
 #include "agent/shim/shim.h"
 #include "base/array.h"
 #include "base/rng.h"
 #include "base/text_file.h"
+#include "base/tree.h"
 
 #define PULLS_DIRECTORY CACHE_DIRECTORY "/pulls"
 

@@ -10,8 +10,8 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "agent/common/tree.h"
 #include "base/array.h"
+#include "base/tree.h"
 #include "wire/task_labels.h"
 
 #define PARENT "/run/conclave-proxies"

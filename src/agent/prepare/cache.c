@@ -18,9 +18,9 @@
 #include "agent/prepare/job.h"
 #include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
-#include "agent/common/tree.h"
 #include "base/clock.h"
 #include "base/text_file.h"
+#include "base/tree.h"
 
 #define TURN_NAME     "turn %u" /* It has a lock, and no entry. */
 #define DISCARDED     "~"       /* follows the key in the name of a damaged entry, which keeps the lock of that key */

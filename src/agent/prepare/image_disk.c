@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "agent/common/architecture.h"
-#include "agent/common/tree.h"
 #include "agent/prepare/image_pull.h"
 #include "base/clock.h"
+#include "base/tree.h"
 
 #define ORIGIN "origin" /* a link to the file or directory */
 

@@ -15,12 +15,12 @@
 
 #include "agent/common/crash_point.h"
 #include "agent/common/sealed.h"
-#include "agent/common/tree.h"
 #include "agent/prepare/fetcher_program.h"
 #include "agent/prepare/image_pull.h"
 #include "agent/prepare/image_stack.h"
 #include "agent/prepare/image_store.h"
 #include "agent/prepare/tool.h"
+#include "base/tree.h"
 
 #define NEW           "new" /* the directory of the new entries */
 #define UNPACKERS_MAX 2

@@ -17,11 +17,11 @@
 #include "agent/prepare/tool.h"
 #include "agent/prepare/volume_origin.h"
 #include "agent/common/preparer.h"
-#include "agent/common/tree.h"
 #include "agent/volumes/disk/locks.h"
 #include "agent/volumes/disk/replica_place.h"
 #include "agent/volumes/disk/restore_intent.h"
 #include "base/text_file.h"
+#include "base/tree.h"
 
 #define WAIT_MS 20
 

@@ -45,9 +45,9 @@
 #include "agent/common/disk_room.h"
 #include "agent/common/preparer.h"
 #include "agent/common/sealed.h"
-#include "agent/common/tree.h"
 #include "agent/shim/shim.h"
 #include "base/text_file.h"
+#include "base/tree.h"
 #include "wire/container_values.h"
 #include "wire/task_labels.h"
 

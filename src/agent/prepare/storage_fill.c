@@ -12,9 +12,9 @@
 
 #include "agent/common/crash_point.h"
 #include "agent/common/mount_calls.h"
-#include "agent/common/tree.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/tool.h"
+#include "base/tree.h"
 
 #define SEED  ".conclave-seed"
 #define DRAFT SEED "-" /* and the container's id */

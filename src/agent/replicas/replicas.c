@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "agent/common/tree.h"
 #include "agent/replicas/kernel.h"
 #include "agent/replicas/replicas_private.h"
 #include "base/log.h"
+#include "base/tree.h"
 
 #define TICK_MS      200
 #define IDLE_TICK_MS 3000 /* without sides */

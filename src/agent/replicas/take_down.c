@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "agent/common/tree.h"
 #include "agent/replicas/replicas_private.h"
 #include "base/log.h"
+#include "base/tree.h"
 
 #define TRIES    25 /* The killed users need a moment to let go of the device. */
 #define PAUSE_MS 200

@@ -13,9 +13,9 @@
 
 #include "agent/common/crash_point.h"
 #include "agent/common/preparer.h"
-#include "agent/common/tree.h"
 #include "agent/store/removal.h"
 #include "agent/store/task_dir.h"
+#include "base/tree.h"
 
 #define PATH_BYTES 48
 #define TASK       "task" /* stands for the id of the next one */

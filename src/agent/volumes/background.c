@@ -14,12 +14,12 @@
 #include "agent/common/crash_point.h"
 #include "agent/common/disk_room.h"
 #include "agent/common/disk_usage.h"
-#include "agent/common/tree.h"
 #include "agent/volumes/disk/directories.h"
 #include "agent/volumes/disk/replica_place.h"
 #include "agent/volumes/volumes_private.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/tree.h"
 
 #define MEASURE_MS      3000 /* between two measurements of a volume, at least */
 #define SLICE_US        100000

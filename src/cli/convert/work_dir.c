@@ -21,8 +21,8 @@
 
 #include "agent/common/sealed.h"
 #include "agent/store/store.h"
-#include "agent/common/tree.h"
 #include "base/check.h"
+#include "base/tree.h"
 #include "cli/convert/convert.h"
 #include "cli/convert/helper_run.h"
 #include "cli/convert/old_agent_files.h"

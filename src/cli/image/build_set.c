@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "agent/common/tree.h"
 #include "base/check.h"
+#include "base/tree.h"
 #include "cli/image/build_job.h"
 #include "cli/image/short_names.h"
 #include "cli/image/words.h"

@@ -8,8 +8,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "agent/common/tree.h"
 #include "base/array.h"
+#include "base/tree.h"
 #include "cli/image/words.h"
 #include "cli/term/program.h"
 

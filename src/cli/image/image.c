@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "agent/common/tree.h"
 #include "base/exit_status.h"
+#include "base/tree.h"
 #include "cli/image/builder.h"
 #include "cli/image/push.h"
 #include "cli/term/interrupt.h"

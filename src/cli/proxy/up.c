@@ -3,8 +3,8 @@
 #include <fcntl.h>
 #include <limits.h>
 
-#include "agent/common/tree.h"
 #include "base/check.h"
+#include "base/tree.h"
 #include "cli/proxy/proxy.h"
 
 #define CONVERSION_UPDATES_MAX 5

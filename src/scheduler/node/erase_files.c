@@ -4,7 +4,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +13,7 @@
 
 #include "backup/scratch.h"
 #include "base/log.h"
+#include "base/tree.h"
 #include "consensus/log/archive.h"
 #include "consensus/log/aside.h"
 #include "consensus/log/disk_file.h"
@@ -21,7 +21,6 @@
 #include "wire/host_step/runner.h"
 
 #define MARK_PREFIX "erased-"
-#define WALK_FDS    16
 
 static bool has_prefix(const char *name, const char *prefix) {
     return !strncmp(name, prefix, strlen(prefix));
@@ -35,13 +34,6 @@ static const char *path_join(const char *directory, const char *name, char ret[P
 /* ---- deleting ---- */
 
 typedef bool (*entry_filter)(const struct erase_scope *scope, const char *name, const struct stat *st);
-
-static int entry_remove(const char *path, const struct stat *st, int type, struct FTW *walk) {
-    (void)st;
-    (void)type;
-    (void)walk;
-    return remove(path) == 0 || errno == ENOENT ? 0 : -1;
-}
 
 static int directory_sync(const char *path, struct err *err) {
     const int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -61,8 +53,7 @@ static int entries_delete(const struct erase_scope *scope, const char *directory
         char path[PATH_MAX];
         struct stat st;
         if (lstat(path_join(directory, e->d_name, path), &st) != 0 || !selects(scope, e->d_name, &st)) continue;
-        if (nftw(path, entry_remove, WALK_FDS, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) != 0 && errno != ENOENT)
-            rc = err_sys(err, errno, "cannot delete %.120s", path);
+        rc = path_remove(path, err);
     }
     (void)closedir(dir);
     return rc ? rc : directory_sync(directory, err);

@@ -15,13 +15,13 @@
 #include "agent/common/crash_point.h"
 #include "agent/common/disk_room.h"
 #include "agent/common/preparer.h"
-#include "agent/common/tree.h"
 #include "agent/replicas/kernel.h"
 #include "agent/replicas/metadata.h"
 #include "agent/replicas/worker/drbd.h"
 #include "agent/volumes/disk/directories.h"
 #include "agent/volumes/disk/loop_device.h"
 #include "base/text_file.h"
+#include "base/tree.h"
 
 #define BLANK    ".blank"
 #define MEBIBYTE (UINT64_C(1) << 20)

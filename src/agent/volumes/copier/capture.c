@@ -13,7 +13,6 @@
 #include "agent/common/crash_point.h"
 #include "agent/common/disk_room.h"
 #include "agent/common/pause_guard.h"
-#include "agent/common/tree.h"
 #include "agent/volumes/copier/capture_protocol.h"
 #include "agent/volumes/copier/direct_io.h"
 #include "agent/volumes/copier/file_clone.h"
@@ -25,6 +24,7 @@
 #include "base/clock.h"
 #include "base/descriptors.h"
 #include "base/err_cause.h"
+#include "base/tree.h"
 #include "conclave/point_link.pb-c.h"
 
 #define FAILURE(name) CONCLAVE__POINT_LINK__PROGRESS__FAILURE__##name

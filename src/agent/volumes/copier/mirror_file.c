@@ -6,13 +6,13 @@
 #include <unistd.h>
 
 #include "agent/common/disk_room.h"
-#include "agent/common/tree.h"
 #include "agent/volumes/copier/file_clone.h"
 #include "agent/volumes/copier/file_data.h"
 #include "agent/volumes/copier/file_metadata.h"
 #include "agent/volumes/copier/mirror_private.h"
 #include "agent/volumes/copier/protocol.h"
 #include "base/check.h"
+#include "base/tree.h"
 
 #define PATCH_MIN_BYTES    (1 << 20) /* a smaller file is copied again when it changes */
 #define SPACE_CREDIT_BYTES (8u << 20)

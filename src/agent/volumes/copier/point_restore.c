@@ -10,13 +10,13 @@
 
 #include "agent/common/crash_point.h"
 #include "agent/common/disk_room.h"
-#include "agent/common/tree.h"
 #include "agent/volumes/copier/point_modes.h"
 #include "agent/volumes/copier/protocol.h"
 #include "agent/volumes/copier/tree_copy.h"
 #include "agent/volumes/disk/directories.h"
 #include "agent/volumes/disk/replica_place.h"
 #include "base/err_cause.h"
+#include "base/tree.h"
 
 #define SPARE_BYTES  (256u << 10) /* in a replica, for its notes and extent trees */
 #define SPARE_INODES 32

@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "agent/common/tree.h"
 #include "agent/volumes/copier/file_data.h"
 #include "agent/volumes/copier/file_metadata.h"
 #include "agent/volumes/copier/manifest.h"
@@ -15,6 +14,7 @@
 #include "base/descriptors.h"
 #include "base/map.h"
 #include "base/rng.h"
+#include "base/tree.h"
 
 static const struct tree_path top = {.name = "."};
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "agent/common/tree.h"
+#include "base/tree.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -154,4 +154,10 @@ int tree_remove(int dir_fd, const char *path, struct err *err) {
     if (sys == EBUSY || sys == EXDEV)
         return err_set(err, ERR_BUSY, "cannot remove %.120s: it contains a mount point; unmount it first", path);
     return err_sys(err, sys, "removing %.120s", path);
+}
+
+int path_remove(const char *path, struct err *err) {
+    if (unlink(path) == 0 || errno == ENOENT) return 0;
+    if (errno == EISDIR) return tree_remove(AT_FDCWD, path, err);
+    return err_sys(err, errno, "cannot remove %.120s", path);
 }
