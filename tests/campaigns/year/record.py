@@ -78,6 +78,7 @@ class Record:
     outages: list[Outage] = dataclasses.field(default_factory=list)
     losses: list[Loss] = dataclasses.field(default_factory=list)
     samples: list[Sample] = dataclasses.field(default_factory=list)
+    kinds: dict[str, tuple[int, int]] = dataclasses.field(default_factory=dict)  # the latest count and bytes of records
     certificates: set[str] = dataclasses.field(default_factory=set)  # the serial numbers that visitors have seen
     # The simulated time at which each row was acknowledged, by table and number. A row leaves when it counts as lost.
     rows: dict[str, dict[int, float]] = dataclasses.field(default_factory=lambda: {name: {} for name in TABLES})

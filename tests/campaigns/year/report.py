@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from year.plan import PROFILES
 from year.record import DATABASE, Record
 from year.retention import DAY_S, KEEP_LAST
-from year.trends import BOUNDS, trends
+from year.trends import BOUNDS, HISTORIES, trends
 
 TIME = f"""\
 Followed the simulated date: schedules, the retention of backups, certificates, and the ages of files.
@@ -64,6 +64,10 @@ def _trends(record: Record) -> Iterator[str]:
         steepest = max(judged or series, key=lambda one: one.after - one.before, default=None)
         rise = steepest and f"; largest rise: {steepest.owner}, from {steepest.before:,} to {steepest.after:,}"
         yield f"{gauge}: {verdict}{rise or ''}"
+    if record.kinds:
+        yield f"The whole state has {sum(size for _, size in record.kinds.values()):,} bytes, with these histories:"
+        for name, limit in HISTORIES.items():
+            yield f"  {name}: {record.kinds[name][0]:,} of at most {limit:,} records, {record.kinds[name][1]:,} bytes"
 
 
 def text(record: Record) -> str:

@@ -17,12 +17,26 @@ class Bound(NamedTuple):
 
 
 # Memory and descriptors are judged within one life of a process, because the monthly reboot would hide a leak.
-# The state and the disks may grow until the monthly retention is full.
+# The state may grow until the monthly retention is full. No host survives the loss of the site, but one lives for at
+# least half of the year.
 BOUNDS = {
     "descriptors": Bound(8, 4, 0),
     "memory": Bound(20, 4 * MB, 0.1),
     "state": Bound(300, 16 << 10, 0.05),
-    "disk": Bound(300, 16 * MB, 0.05),
+    "disk": Bound(150, 16 * MB, 0.05),
+}
+# The kinds of records that drop their oldest at a limit which one year need not reach, so they cannot level off. Each
+# is judged by its limit in src/scheduler/state instead, and the gauge "state" has all other kinds.
+HISTORIES = {
+    "audit": 1000,
+    "batch": 10000,
+    "batch_part": 10000,  # Each of the site's batches has one.
+    "cluster_op": 64,
+    "drill": 50,
+    "idempotency_key": 65536,  # They expire after two real hours, which is longer than a run.
+    "incident_entry": 1024,
+    "volume_job": 384,
+    "volume_job_item": 384,  # Each of the site's jobs has one.
 }
 
 
