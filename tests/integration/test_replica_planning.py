@@ -128,6 +128,30 @@ def test_a_volume_grows_without_its_secondary_or_says_why_not(bed, agents):
     assert "too little free disk space" in text(bed.up("shop", stack("9G", db=service("rows")), "-d"))
 
 
+def test_a_lower_size_restarts_nothing_unless_it_cancels_a_growth(bed, agents):
+    def up(size):
+        return text(bed.up("shop", stack(size, db=service("rows")), "-d"))
+
+    def view():
+        return bed.get("services/shop-db")["services"][0]
+
+    agents.set(resizes=True)
+    up("128M")
+    sides(bed, "rows")
+    before = until("the copy is ready", lambda: (one := view())["ready"] and one)
+    output = up("64M")
+    assert "cannot shrink" in output and "update" not in output
+    assert view()["version"] == before["version"]
+    body = bed.json("inspect", "shop-db") | {"x-replicated": ["shop_rows:64M"]}  # as an older client sends it
+    bed.api("PUT", "services/shop-db?source=shop", body, status=200)
+    assert view()["version"] == before["version"]
+
+    up("9G")
+    until("the growth waits", lambda: volume(bed, "rows").get("wanted_size") and view()["ready"])
+    up("128M")
+    until("the growth is canceled", lambda: "wanted_size" not in volume(bed, "rows"))
+
+
 # ---- conversions ----
 
 

@@ -32,6 +32,7 @@ static bool settled_differs(struct service_client *c, struct compose_service *se
     derived_keys_keep(c, service, before);
     spec_defaults_settle(service->spec, old.spec, SPEC_DEFAULTS_LEVEL);
     restarts_keep(c, service, before);
+    replicated_sizes_keep(c, service, before);
     if (!service->role) service->role = old.role;
     if (!service->has_count && !service->spec->schedule) service->has_count = old.has_count, service->count = old.count;
     if (compose_diff(&old, service, c->show_values, ret) > 0) return true;

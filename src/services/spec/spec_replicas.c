@@ -114,3 +114,23 @@ bool spec_replicas_settle(Spec *spec, const Spec *stored, struct arena *arena) {
     spec->n_replicated = count;
     return true;
 }
+
+static bool entry_size_read(const char *entry, uint64_t *ret) {
+    const char *colon = strchr(entry, ':');
+    return colon && replica_size_read_stored(colon + 1, ret);
+}
+
+bool spec_sizes_have_no_effect(const Spec *spec, const Spec *stored, uint64_t (*size_of)(void *ctx, const char *entry),
+                               void *ctx) {
+    bool differs = false;
+    for (size_t i = 0; spec->n_replicated == stored->n_replicated && i < spec->n_replicated; i++) {
+        const char *entry = spec->replicated[i], *old = stored->replicated[i];
+        uint64_t bytes, old_bytes;
+        if (!strcmp(entry, old)) continue;
+        if (!names_equal(entry, old) || !entry_size_read(entry, &bytes) || !entry_size_read(old, &old_bytes))
+            return false;
+        if (size_of(ctx, entry) < (bytes > old_bytes ? bytes : old_bytes)) return false;
+        differs = true;
+    }
+    return differs;
+}

@@ -28,5 +28,10 @@ int spec_replicas_read(const Conclave__Services__Spec *spec, struct policy *poli
  * that they do not know, so a volume without an entry keeps its stored one. They come in the order of the mounts.
  * False: the arena is full. */
 bool spec_replicas_settle(Conclave__Services__Spec *spec, const Conclave__Services__Spec *stored, struct arena *arena);
+/* Whether the entries differ, but only in the sizes of volumes that are already at least as large as both versions say.
+ * `size_of` takes an entry. It returns the size of the smallest volume of that name, or 0 if there is none, or one is
+ * being converted or waits to grow. */
+bool spec_sizes_have_no_effect(const Conclave__Services__Spec *spec, const Conclave__Services__Spec *stored,
+                               uint64_t (*size_of)(void *ctx, const char *entry), void *ctx);
 
 #endif

@@ -1,15 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "scheduler/api/services/unchanged_puts.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/name_set.h"
 #include "scheduler/api/volumes/volume_users.h"
 #include "scheduler/state/images.h"
 #include "scheduler/state/services/commits.h"
 #include "scheduler/state/services/stacks.h"
+#include "scheduler/state/volumes/replicas.h"
 #include "services/marathon/app.h"
 #include "services/spec/spec_defaults.h"
+#include "services/spec/spec_replicas.h"
 
 typedef Conclave__Services__Spec Spec;
 typedef Conclave__Services__SecretUse SecretUse;
@@ -58,19 +62,47 @@ static bool is_from_early_client(const struct call *call, const Conclave__Log__S
            state_keeps_revisions(call->lead->state);
 }
 
+struct role_volumes {
+    const struct state *state;
+    const char *role;
+};
+
+static uint64_t settled_size(void *ctx, const char *entry) {
+    const struct role_volumes *of = ctx;
+    char name[VOLUME_NAME_MAX + 1];
+    uint64_t least = 0;
+    (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(entry, ":"), entry);
+    for (const struct volume *v = NULL; (v = family_after(state_family(of->state, of->role, name), v));) {
+        if (!volume_current(v)) continue;
+        if (v->stage != STAGE_READY || v->growth) return 0;
+        if (!least || v->size < least) least = v->size;
+    }
+    return least;
+}
+
+/* A copy that does not run yet may need a new volume, which must get the new size. */
+static bool keeps_sizes(const struct state *state, const struct service *known, const Conclave__Log__ServicePut *put) {
+    struct role_volumes volumes = {state, service_role(state, known)};
+    return (known->job || known->counts.ready >= (put->has_count ? put->count : known->count)) &&
+           spec_sizes_have_no_effect(put->spec, state_version(state, known->version)->parsed, settled_size, &volumes);
+}
+
 void stored_defaults_keep(const struct call *call, struct arena *arena, Conclave__Log__ServicePut *put) {
     const struct state *state = call->lead->state;
     const struct service *known = state_service_by_name(state, put->name);
     const Spec *stored = known && !known->removed ? state_version(state, known->version)->parsed : NULL;
-    if (!stored || !put->source || !put->spec->stack) return;
-    bool keeps_restart = stored->restart && is_implied(stored->restart) && is_implied(put->spec->restart);
-    bool keeps_keys = is_from_early_client(call, put);
-    if ((!keeps_restart && !keeps_keys) || specs_equal(put->spec, stored)) return;
+    if (!stored) return;
+    bool is_of_stack = put->source && put->spec->stack;
+    bool keeps_restart =
+        is_of_stack && stored->restart && is_implied(stored->restart) && is_implied(put->spec->restart);
+    bool keeps_keys = is_of_stack && is_from_early_client(call, put), keeps_entries = keeps_sizes(state, known, put);
+    if ((!keeps_restart && !keeps_keys && !keeps_entries) || specs_equal(put->spec, stored)) return;
     if (conclave__services__spec__get_packed_size(put->spec) > SPEC_PACKED_MAX) return;
     Spec *kept = app_spec_copy(put->spec, arena);
     if (!kept) return;
     if (keeps_restart) kept->restart = stored->restart;
     if (keeps_keys) unread_keys_keep(kept, stored);
+    if (keeps_entries) kept->replicated = stored->replicated;
     spec_names_settle(kept, stored, state_config(state)->level);
     Spec *copy = specs_equal(kept, stored) ? app_spec_copy(stored, arena) : NULL; /* The put may outlive the version. */
     if (copy) put->spec = copy;

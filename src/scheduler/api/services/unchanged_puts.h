@@ -6,8 +6,9 @@
 
 #include "scheduler/api/call.h"
 
-/* The clients of different releases derive different defaults from the same file, such as the restart policy. If
- * nothing else differs, the put gets the stored specification, so that no copy is replaced. */
+/* The clients of different releases derive different defaults from the same file, such as the restart policy. A
+ * lower x-size changes no volume. If nothing else differs, the put gets the stored specification, so that no copy is
+ * replaced. */
 void stored_defaults_keep(const struct call *call, struct arena *arena, Conclave__Log__ServicePut *put);
 
 /* The CLI asks to protect all unchanged services from earlier deployments. This grants that only to an `up` that builds
