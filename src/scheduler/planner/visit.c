@@ -8,6 +8,7 @@
 #include "scheduler/planner/global.h"
 #include "scheduler/planner/private.h"
 #include "scheduler/planner/waits/push_wait.h"
+#include "scheduler/planner/waits/snapshot_wait.h"
 #include "scheduler/planner/relief.h"
 #include "scheduler/planner/room_handover.h"
 #include "scheduler/planner/weight.h"
@@ -250,6 +251,7 @@ static bool step_waits(struct visit *v, const struct slot *slot, enum step step)
     if (step == STEP_retire)
         return (slot->task || slot->old_task) &&
                (end_holds(v->planner, v->service) || handover_holds(v->planner, v->note, v->service));
+    if (step == STEP_cure) return snapshot_delays_cure(v->state, slot, &v->planner->now);
     if (step == STEP_give_up) return all_machines_away(v, slot);
     if (step == STEP_time_out) return verdict_missing(v, slot);
     /* A copy that cannot leave before its maintenance must not take the turn of one that can. */
