@@ -121,6 +121,20 @@ def test_a_rollback_switches_no_version_before_its_data_is_ready(shop):
     assert shop.rows() == "orders"
 
 
+def test_a_rollback_that_switches_first_is_undone_if_its_data_does_not_arrive(shop):
+    shop.agent.kill(signal.SIGSTOP)
+    try:
+        assert shop.bed.api("POST", "stacks/shop/rollback", {"to": 1}, status=200).json()["revision"] == 3
+        shop.bed.cli("volume", "restore", "shop_rows", "--cancel")
+    finally:
+        shop.agent.kill(signal.SIGCONT)
+    undo, failed = shop.bed.get("stacks/shop/history")["revisions"][:2]
+    assert undo["restored"] == 2 and "the rollback was undone" in failed["failure"]
+    until("the database is gone", lambda: shop.bed.api("GET", "services/shop-db").status == 404)
+    assert "restored from the trash" in shop.roll_back()
+    assert shop.rows() == "orders"
+
+
 def test_a_detached_rollback_switches_no_version_before_its_data_is_ready(shop):
     shop.agent.kill(signal.SIGSTOP)
     try:

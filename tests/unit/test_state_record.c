@@ -164,6 +164,7 @@ static void job_fields_set(struct state *state) {
     struct volume_job *job = record_put(state, RECORD_VOLUME_JOB, ++state->volume_job_last);
     struct revision *revision = record_put(state, RECORD_REVISION, ++state->revision_last);
     job->stale = job->evicts = revision->data_restored = true;
+    job->undo_to = 1;
     job->copied_bytes = 1;
     ((struct deployment_record *)record_put(state, RECORD_DEPLOYMENT, ++state->deployment_last))->job = 1;
     bytes_set(&job->skipped_machines, (const uint8_t[16]){1}, 16);

@@ -344,6 +344,66 @@ static void a_removed_stack_never_starts_without_its_trashed_data(void **unused)
     assert_string_equal(release_of("web"), "1");
 }
 
+/* Revision 1 has a database with a volume. In revision 2, `db` has none, or is gone. The volume is being removed. */
+static void volume_abandon(bool keeps_db) {
+    deploy(LOCAL, "1");
+    APPLY(deployment_begin, );
+    put("web", "2", "'tty':false");
+    put("migrate", "2", "'schedule':{'awaited':true}");
+    if (keeps_db) put("db", "2", "'tty':false");
+    lead(20000);
+    if (!keeps_db) APPLY(service_remove, .name = (char *)"db");
+    lead(5000);
+    APPLY(volume_remove, .volume = data()->number);
+}
+
+static void rollback_lose_machine(const struct agent *agent, uint64_t to) {
+    assert_int_equal(rollback_request(to, false), OUTCOME_OK);
+    const struct volume_job *job = state_volume_job_by_id(state(), job_last);
+    assert_int_equal(job->revision, stack_latest(shop())->ordinal);
+    dead = agent;
+    if (job->phase == VOLUME_JOB_WAITING) APPLY(agent_unreachable, .agent = agent->number, .since = agent->registered);
+    job_run_to(job, VOLUME_JOB_FAILED);
+    lead(20000);
+}
+
+static void a_rollback_is_undone_if_the_trash_never_arrives(void **unused) {
+    (void)unused;
+    volume_abandon(true);
+    rollback_lose_machine(home(), 1);
+    assert_string_equal(release_of("db"), "2");
+    assert_string_equal(release_of("web"), "2");
+    assert_int_equal(stack_latest(shop())->status, REVISION_DEPLOYED);
+    assert_int_equal(stack_rollback_default(shop())->ordinal, 1);
+}
+
+static void an_undone_rollback_keeps_the_changes_that_no_revision_had(void **unused) {
+    (void)unused;
+    volume_abandon(false);
+    const struct agent *agent = home();
+    obey(agent);
+    APPLY(service_scale, .name = (char *)"web", .count = 2);
+    lead(5000);
+    rollback_lose_machine(agent, 1);
+    assert_true(!service("db") && !data() && service("web")->counts.ready == 2);
+    assert_string_equal(release_of("web"), "2");
+    dead = NULL;
+    job_run_to(roll_back(false), VOLUME_JOB_DONE);
+    assert_string_equal(release_of("db"), "1");
+}
+
+static void a_failed_rollback_starts_no_service_that_was_stopped_without_its_volume(void **unused) {
+    (void)unused;
+    deploy(LOCAL, "1");
+    const struct agent *agent = home();
+    APPLY(service_stop, .name = (char *)"db");
+    lead(5000);
+    APPLY(volume_remove, .volume = data()->number);
+    obey(agent);
+    rollback_lose_machine(agent, 1);
+    assert_true(service("db")->stopped && !data());
+}
+
 static const struct task *web_spend_retries(void) {
     const struct task *copy = copy_of("web");
     rig_health(&rig, copy, false);
@@ -502,6 +562,9 @@ int main(void) {
         TEST(a_snapshot_from_after_a_migration_is_not_used_to_undo_it),
         TEST(a_deployment_ends_a_rollback_that_has_not_committed),
         TEST(a_removed_stack_never_starts_without_its_trashed_data),
+        TEST(a_rollback_is_undone_if_the_trash_never_arrives),
+        TEST(an_undone_rollback_keeps_the_changes_that_no_revision_had),
+        TEST(a_failed_rollback_starts_no_service_that_was_stopped_without_its_volume),
         TEST(a_copy_that_fails_its_checks_during_a_snapshot_gets_time_to_recover),
         TEST(only_a_rollback_with_data_replaces_a_fresh_volume_with_the_trash),
         TEST(a_rollback_with_data_takes_the_trash_of_its_target),

@@ -59,5 +59,8 @@ void restore_end(struct apply *a, struct volume_job *job, const char *error);
 /* Checks that a rollback with data is still possible, and holds its services. With `commit`, it also creates the
  * revision. Unless it returns OUTCOME_OK, it has only set the reason. */
 enum outcome_code rollback_continue(struct apply *a, struct volume_job *job, bool commit);
+/* The job has failed, and its revision is the stack's latest. If no data has changed, this returns the stack to what it
+ * ran before the rollback. Returns whether it did. The caller releases the services and settles the stack. */
+bool rollback_undo(struct apply *a, const struct volume_job *job);
 
 #endif

@@ -140,8 +140,9 @@ void rollback_services_hold(struct apply *a, const struct volume_job *job, const
     }
 }
 
-/* If a rollback fails after it has switched the versions, its services must not start on empty or mixed data. */
-static void services_release(struct apply *a, const struct volume_job *job, bool failed) {
+/* If a rollback fails after it has switched the versions, its services must not start on empty or mixed data. So
+ * they are stopped, unless the rollback was undone. */
+static void services_release(struct apply *a, const struct volume_job *job, bool failed, bool undone) {
     for (const struct service *s = NULL; job->to && (s = state_service_next(a->state, s ? s->number : 0));) {
         if (s->held_by != job->number) continue;
         struct service *service = service_change(a->state, s->number);
@@ -149,7 +150,10 @@ static void services_release(struct apply *a, const struct volume_job *job, bool
         service->released_index = a->index;
         for (const struct slot *slot = NULL; (slot = service_slot_after(s, slot));)
             slot_resume(a->state, slot, !failed);
-        if (failed && job->revision) service_stop(a, s);
+        if (undone)
+            service_switch(a, s);
+        else if (failed && job->revision)
+            service_stop(a, s);
     }
 }
 
@@ -207,22 +211,26 @@ static void volume_release(struct apply *a, const struct volume_job *job, const 
     written_files_follow(a, volume);
 }
 
-static void revision_follow(struct apply *a, const struct volume_job *job, const char *error) {
+/* Returns whether the rollback was undone. */
+static bool revision_follow(struct apply *a, const struct volume_job *job, const char *error) {
     const struct stack_record *stack = job->revision ? state_stack(a->state, job->role, job->stack) : NULL;
     const struct revision *own = stack ? stack_revision(stack, job->revision) : NULL;
     char failure[REVISION_FAILURE_MAX + 1];
-    if (!own || own->restored != job->to) return; /* The number may belong to a new history. */
+    if (!own || own->restored != job->to) return false; /* The number may belong to a new history. */
     if (job->with_data) {
         struct revision *revision = revision_change(a->state, own);
         revision->data_restored = !error;
         revision->point_count = ticket_point_count(a->state, stack, job->ticket);
     }
     const struct revision *latest = stack_latest(stack);
-    if (!error || !revision_in_progress(latest)) return;
-    (void)snprintf(failure, sizeof failure, "the data was not restored, so the services are stopped: %.430s", error);
+    if (!error || !revision_in_progress(latest)) return false;
     revision_end(a, latest, REVISION_FAILED);
+    bool undone = own == latest && rollback_undo(a, job);
+    (void)snprintf(failure, sizeof failure, "the data was not restored, so the %s: %.430s",
+                   undone ? "rollback was undone" : "services are stopped", job->detail);
     text_set(&revision_change(a->state, latest)->failure, failure);
     stack_settle(a, stack);
+    return undone;
 }
 
 void restore_end(struct apply *a, struct volume_job *job, const char *error) {
@@ -236,6 +244,6 @@ void restore_end(struct apply *a, struct volume_job *job, const char *error) {
             volume_job_item_change(a->state, job, i)->replaced = 0;
         volume_release(a, job, item, error != NULL);
     }
-    revision_follow(a, job, error);
-    services_release(a, job, error != NULL);
+    bool undone = revision_follow(a, job, error);
+    services_release(a, job, error != NULL, undone);
 }

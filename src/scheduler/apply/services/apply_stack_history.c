@@ -174,6 +174,14 @@ static uint64_t base_choose(struct apply *a, const struct stack_record *stack, s
     return snapshot->base;
 }
 
+uint64_t present_revision_ensure(struct apply *a, const struct stack_record *stack) {
+    const struct members before = members_collect(a->state, stack, true);
+    if (before.count && !revision_describes(a->state, stack_latest(stack), before))
+        (void)snapshot_take(a, stack, before);
+    free(before.items);
+    return before.count ? stack_latest(stack)->ordinal : 0;
+}
+
 /* ---- removed stacks ---- */
 
 /* The clock may have been set back between two removals, so it orders only those that have no log index. */

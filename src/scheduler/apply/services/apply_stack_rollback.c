@@ -7,6 +7,7 @@
 #include "base/name_set.h"
 #include "scheduler/apply/points/apply_points.h"
 #include "scheduler/apply/services/apply_stacks.h"
+#include "scheduler/state/points/rollback_data.h"
 #include "scheduler/state/services/order.h"
 
 /* Parsing a large stack again would block the state thread, so the checks borrow what its versions have derived. */
@@ -168,7 +169,11 @@ static enum outcome_code job_start(struct apply *a, const struct revision *targe
     struct volume_job *job =
         rollback_job_begin(a, revision_stack(a->state, target), c, &plan->data, rollback_ticket(a->state, c->ticket));
     if (c->with_data) return OUTCOME_OK;
-    if (!c->prepare_data || plan->data.waits) job_plan_apply(a, job, target, plan);
+    if (!c->prepare_data || plan->data.waits) {
+        if (state_config(a->state)->level >= SKIPPED_DATA_LEVEL)
+            job->undo_to = present_revision_ensure(a, revision_stack(a->state, target));
+        job_plan_apply(a, job, target, plan);
+    }
     for (size_t i = 0; !job->revision && i < plan->count; i++)
         (void)service_claim(a->state, state_service_by_name(a->state, plan->items[i].name), job->ticket);
     return OUTCOME_OK;
@@ -233,6 +238,43 @@ enum outcome_code rollback_continue(struct apply *a, struct volume_job *job, boo
     restore_plan_free(plan);
     if (code == OUTCOME_OK && commit) stack_settle(a, stack);
     return code;
+}
+
+/* Whether the item's copies would find all of their volumes. A service may have been stopped without them. */
+static bool has_volumes(const struct state *state, const struct restore_item *item) {
+    const struct policy *policy = &item->target->policy;
+    struct data_plan trashed = {0};
+    for (const struct spec_mount *m = policy->mounts; m < policy->mounts + policy->mount_count; m++) {
+        const struct volume_list *family = state_family(state, item->put.role, m->name);
+        bool exists = is_host_path(m->name);
+        for (const struct volume *v = NULL; !exists && (v = family_after(family, v));)
+            exists = volume_current(v);
+        if (!exists) return false;
+    }
+    rollback_trash_add(state, item->target, item->put.count, false, &trashed);
+    return !trashed.count && !trashed.waits && !trashed.obstacle.code;
+}
+
+/* Whether every service that the undo starts or releases can run without the data that the job has not restored. */
+static bool undo_is_safe(const struct state *state, const struct volume_job *job, const struct restore_plan *plan) {
+    for (const struct restore_item *item = plan->items; item < plan->items + plan->count; item++) {
+        bool is_held = item->service && item->service->held_by == job->number;
+        if (item->action == RESTORE_REMOVE || !(is_held || restore_item_puts(item))) continue;
+        if (item->action == RESTORE_KEEP || !has_volumes(state, item)) return false;
+    }
+    return true;
+}
+
+bool rollback_undo(struct apply *a, const struct volume_job *job) {
+    const struct stack_record *stack = state_stack(a->state, job->role, job->stack);
+    const struct revision *previous = job->undo_to && !job->committed ? stack_revision(stack, job->undo_to) : NULL;
+    if (!previous || job->stale) return false;
+    struct restore_plan *plan = restore_plan_new(a->state, previous, RESTORE_AUTOMATIC, false);
+    bool undoes = undo_is_safe(a->state, job, plan) && plan_check(a, previous, plan, 0) == OUTCOME_OK;
+    if (undoes) plan_apply(a, previous, plan, 0);
+    restore_plan_free(plan);
+    *a->outcome->reason = '\0';
+    return undoes;
 }
 
 /* A service that the stack has taken over existed before, so only those that the revision created are removed. */

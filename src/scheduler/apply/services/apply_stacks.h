@@ -18,6 +18,9 @@
 void stacks_follow(struct apply *a, const Conclave__Log__Command *command);
 /* Adds a revision, which supersedes one that is in progress. */
 struct revision *revision_begin(struct apply *a, const struct stack_record *stack, enum revision_action action);
+/* Returns the ordinal of a revision that has what the stack ran before this command, or 0 if it had no services. That
+ * is the latest revision, or else a new snapshot. */
+uint64_t present_revision_ensure(struct apply *a, const struct stack_record *stack);
 /* Sets the revision's members to the stack's services. `changed` is a name_set.h of those that it waits for. */
 void revision_capture(struct apply *a, struct revision *revision, const struct map *changed);
 /* Ends a revision in progress. Services that it has not removed by then stay. */

@@ -127,6 +127,7 @@ struct protection {
     X(24, from, U64)                /* ordinal of the stack's latest revision when the job began */                    \
     X(25, revision, U64)            /* ordinal of the revision that the rollback created; 0: none yet */               \
     X(1300, skipped_machines, BLOB) /* as in StackRollback */                                                          \
+    X(1961, undo_to, U64)           /* ordinal of the revision that returns if the job fails before its commit */      \
     X(1500, evicts, FLAG)           /* as in VolumeRestore */
 
 struct volume_job {
