@@ -159,6 +159,55 @@ static void below_level_5_a_forgotten_removal_keeps_the_replica(void **unused) {
     assert_int_equal(replica_verdict(rig.w.state, agent(2), &view), REPLICA_UNKNOWN);
 }
 
+static struct replica_report returned;
+
+static struct agent_sides sides_of(void *ctx, const struct agent *of) {
+    return (struct agent_sides){.reports = &returned, .count = of == ctx};
+}
+
+static void step(Conclave__Log__ReplicaStep__What what) {
+    APPLY(replica_step, .volume = rows()->number, .epoch = rows()->epoch, .what = what);
+}
+
+static bool is_disputed_by(const struct agent *side, const struct replica_view *view) {
+    const struct replica_scene scene = {.state = rig.w.state, .sides_of = sides_of, .ctx = (void *)(uintptr_t)side};
+    returned.view = *view;
+    return volume_is_disputed(&scene, rows());
+}
+
+/* The views have no position, as from an old agent. One from masters whose memory was restored proves as little. */
+static void a_second_history_is_noticed_without_a_position(void **unused) {
+    (void)unused;
+    struct replica_view shared, lost;
+    open_at(PRIMARY_LIST_LEVEL);
+    (void)replica_create();
+    const uint32_t first = volume_agent(rig.w.state, rows())->number;
+    APPLY(replica_step, .volume = rows()->number, .epoch = rows()->epoch, .what = REPLICA_STEP(SECONDARY),
+          .has_agent = true, .agent = 3 - first);
+    step(REPLICA_STEP(CURRENT));
+    volume_view(rig.w.state, rows(), &shared);
+    disk_save();
+    step(REPLICA_STEP(ALONE));
+    volume_view(rig.w.state, rows(), &lost);
+
+    disk_boot();
+    step(REPLICA_STEP(SWAP));
+    step(REPLICA_STEP(ALONE));
+    restart();
+    assert_true(rows()->epoch > lost.epoch && is_disputed_by(agent(first), &lost));
+    assert_false(is_disputed_by(agent(first), &shared));
+
+    for (unsigned i = 0; i < 2 * PRIMARY_LIST_MAX; i++) {
+        struct replica_view former;
+        step(REPLICA_STEP(CURRENT));
+        volume_view(rig.w.state, rows(), &former);
+        step(REPLICA_STEP(SWAP));
+        assert_false(is_disputed_by(agent(first), &former) || is_disputed_by(agent(first), &shared));
+        if (i + 2 < PRIMARY_LIST_MAX) assert_true(is_disputed_by(agent(first), &lost));
+    }
+    assert_int_equal(rows()->primaries.len, PRIMARY_LIST_MAX * PRIMARY_ENTRY_BYTES);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_past_position_is_never_lost, tear_down),
@@ -167,6 +216,7 @@ int main(void) {
         cmocka_unit_test_teardown(a_record_from_before_the_conversion_deletes_nothing, tear_down),
         cmocka_unit_test_teardown(a_removal_outlives_its_record_and_a_restart, tear_down),
         cmocka_unit_test_teardown(below_level_5_a_forgotten_removal_keeps_the_replica, tear_down),
+        cmocka_unit_test_teardown(a_second_history_is_noticed_without_a_position, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

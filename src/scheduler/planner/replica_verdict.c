@@ -8,11 +8,14 @@ static bool is_of_this_incarnation(const struct state *state, const struct repli
     return view->origin == state_origin(state);
 }
 
-/* Whether these masters issued the view and then lost it in a rollback. `v` may be NULL. Agents older than 0.5.0 report
- * no position, so the epochs are compared as well. */
+/* Whether these masters issued the view and then lost it in a rollback. `v` may be NULL. A position proves nothing if
+ * it is too old, or if the leader's memory was rolled back too, and agents older than 0.5.0 report none. So the view is
+ * also compared with what the record says about its epoch. */
 static bool view_was_lost(const struct state *state, const struct volume *v, const struct replica_view *view) {
     if (!is_of_this_incarnation(state, view)) return false;
     if (v && view->epoch > v->epoch) return true;
+    const uint8_t *primary = v ? volume_primary_at(v, view->epoch) : NULL;
+    if (primary && !uuid_same(view->primary, primary)) return true;
     if (v && volume_replicated(v) && view->epoch == v->epoch) {
         if (!uuid_same(view->primary, v->home) || view->current != v->secondary_current) return true;
         if (uuid_same(view->secondary, v->secondary) && view->stage == v->stage) return false;

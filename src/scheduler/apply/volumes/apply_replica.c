@@ -12,9 +12,22 @@
 #define REPLICA_WANTED_LEVEL 5
 
 /* Returns the record, touched, at its next epoch. */
+/* Records the primary of the epoch that ends. A full list loses its oldest entry. */
+static void primary_remember(const struct state *state, struct volume *v) {
+    uint8_t list[PRIMARY_LIST_MAX * PRIMARY_ENTRY_BYTES];
+    const size_t len = v->primaries.len, room = sizeof list - PRIMARY_ENTRY_BYTES, kept = len < room ? len : room;
+    if (state_config(state)->level < PRIMARY_LIST_LEVEL || !volume_replicated(v)) return;
+    if (len >= PRIMARY_ENTRY_BYTES && uuid_same(v->primaries.data + len - sizeof v->home, v->home)) return;
+    if (kept) memcpy(list, v->primaries.data + len - kept, kept);
+    store_u64(list + kept, v->epoch);
+    memcpy(list + kept + 8, v->home, sizeof v->home);
+    bytes_set(&v->primaries, list, kept + PRIMARY_ENTRY_BYTES);
+}
+
 static struct volume *epoch_raise(struct apply *a, const struct volume *found) {
     struct volume *v = volume_change(a->state, found);
     uint64_t first = (uint64_t)a->state->incarnation << EPOCH_BITS;
+    primary_remember(a->state, v);
     v->epoch = (v->epoch > first ? v->epoch : first) + 1;
     v->unusable = 0;
     volume_tell(a, v);
@@ -56,6 +69,7 @@ static void plain_set(struct apply *a, struct volume *v) {
     v->primary_image = v->secondary_image = v->unusable = 0;
     text_set(&v->repair_error, "");
     memset(v->rolled_back, 0, sizeof v->rolled_back);
+    bytes_set(&v->primaries, NULL, 0);
     previous_forget(v);
 }
 
@@ -307,6 +321,7 @@ static void view_take(struct apply *a, const struct replica_view *view) {
     previous_forget(v);
     v->generation = view->generation;
     v->epoch = view->epoch;
+    bytes_set(&v->primaries, NULL, 0); /* The epochs up to the view's belong to another history. */
     v->primary_image = v->secondary_image = v->unusable = 0;
     v->secondary_current = view->current;
     v->usable_size = v->converted_bytes = v->growth_wait = 0;

@@ -88,6 +88,13 @@ uint64_t state_origin(const struct state *state) {
     return hash64_of(seed, sizeof seed);
 }
 
+const uint8_t *volume_primary_at(const struct volume *v, uint64_t epoch) {
+    const uint8_t *primary = NULL;
+    for (size_t at = 0; epoch < v->epoch && at + PRIMARY_ENTRY_BYTES <= v->primaries.len; at += PRIMARY_ENTRY_BYTES)
+        if (load_u64(v->primaries.data + at) <= epoch) primary = v->primaries.data + at + 8;
+    return primary;
+}
+
 void volume_view(const struct state *state, const struct volume *v, struct replica_view *ret) {
     memset(ret, 0, sizeof *ret);
     (void)snprintf(ret->role, sizeof ret->role, "%s", v->role);

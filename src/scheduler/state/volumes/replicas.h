@@ -15,11 +15,14 @@
 #include "wire/replica.h"
 
 #define REPLICAS_LEVEL       3
-#define REPLICA_CARE_LEVEL   4  /* scheduled verifies, repairs, the previous secondary, and rollbacks in the log */
-#define REPLICA_ADOPT_LEVEL  5  /* replicas are adopted after a rollback of the masters */
-#define REPLICA_SIZES_LEVEL  5  /* the log has usable sizes, and the progress of growth and conversions */
-#define REPLICA_GROUP_LEVEL  5  /* a current secondary moves to those of the volumes that are mounted with it */
-#define REPLICA_IMAGES_LEVEL 6  /* both replicas go to the trash, and a choice keeps the replica that it discards */
+#define REPLICA_CARE_LEVEL   4 /* scheduled verifies, repairs, the previous secondary, and rollbacks in the log */
+#define REPLICA_ADOPT_LEVEL  5 /* replicas are adopted after a rollback of the masters */
+#define REPLICA_SIZES_LEVEL  5 /* the log has usable sizes, and the progress of growth and conversions */
+#define REPLICA_GROUP_LEVEL  5 /* a current secondary moves to those of the volumes that are mounted with it */
+#define REPLICA_IMAGES_LEVEL 6 /* both replicas go to the trash, and a choice keeps the replica that it discards */
+#define PRIMARY_LIST_LEVEL   6 /* a volume's record lists its latest primaries */
+#define PRIMARY_LIST_MAX     16
+#define PRIMARY_ENTRY_BYTES  24 /* the first epoch at which it is known to be the primary (8), and its uuid (16) */
 #define EPOCH_BITS           32 /* below those of the incarnation */
 #define STATE_REPLICATED_MAX 1000
 #define REPLICA_UNHEARD_MS   2000   /* beyond the end of its link: then a primary's agent counts as dead */
@@ -118,6 +121,8 @@ const struct volume *volume_standing_by(const struct state *state, const char *r
 /* Returns the agent of that side, or NULL. */
 const struct agent *volume_side_agent(const struct state *state, const struct volume *volume, enum replica_choice side);
 bool volume_has_side_on(const struct volume *volume, const struct agent *agent);
+/* Returns the uuid of the primary at an epoch before the present one, or NULL if the record does not go back so far. */
+const uint8_t *volume_primary_at(const struct volume *volume, uint64_t epoch);
 bool agent_has_sides(const struct state *state, const struct agent *agent);
 /* Whether there are sides whose links need the encrypted tunnel. */
 bool state_tunnels_replicas(const struct state *state);
