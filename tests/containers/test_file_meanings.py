@@ -258,3 +258,18 @@ def test_the_process_is_set_up_as_in_docker(site):
     for key, expected in ("terminal", "xterm box Groups: 8 executed"), ("reader", "143"):
         assert site.sh(key, "until [ -s /tmp/seen ]; do sleep 0.1; done; cat /tmp/seen") == expected.split()
     assert site.sh("reader", "cat /.dockerenv; readlink /etc/mtab") == ["/proc/mounts"]
+
+
+def test_from_level_6_the_volumes_record_has_its_layout(site):
+    site.raise_level(6)
+    project("record", {})
+    services = {"app": {"volumes": ["./data:/data", "./data/db:/db"]}}
+    site.up(services)
+    site.sh("app", "echo row >/db/rows")
+    site.down("--purge")
+    for agent in site.cluster.agents:
+        agent.kill()
+        agent.reap()
+    site.up(services, "-d", program=site.released)
+    site.switch_program(BINARY)
+    assert site.sh("app", "cat /db/rows") == ["row"]

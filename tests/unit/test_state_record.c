@@ -138,6 +138,7 @@ static void volume_fields_set(struct volume *volume) {
     volume->incomplete = volume->follows_drain = true;
     volume->retired_wall_ms = volume->discard_epoch = volume->primary_image = volume->secondary_image = 1;
     volume->unusable = 1;
+    text_set(&volume->subpaths, "public:");
     bytes_set(&volume->primaries, (const uint8_t[24]){1}, 24);
     volume->previous[0] = volume->rolled_back[0] = 1;
     text_set(&volume->repair_error, "e2fsck failed");

@@ -102,6 +102,7 @@ static void layout_load(struct restoration *r, struct layout *layout) {
     const struct stack_record *stack = state_stack(r->state, v->role, r->stack);
     layout->loaded = true;
     r->work += (size_t)WORK_REPORTED_VOLUME * v->neighbours->count;
+    (void)buf_append_str(&layout->subpaths, v->subpaths);
     if (agent) agents_volume_layout(r->call->parts->agents, agent, v->role, v->name, &layout->subpaths);
     for (uint32_t i = stack ? stack->revision_count : 0; i-- > 0;)
         revision_subpaths_add(r, stack->revisions[i], layout);

@@ -2,8 +2,9 @@
  * Keeps the nested mounts of a volume when a client that does not know them deploys its stack.
  *
  * Version 0.3.0 gives each relative mount its own volume or config, which would hide the data in the outer volume. The
- * leader therefore redirects such a mount, but only with evidence that the path is nested: the layout that the volume's
- * agent reports, a stack revision, or the service's claim on a volume that it does not otherwise mount. */
+ * leader therefore redirects such a mount, but only with evidence that the path is nested: the volume's record, the
+ * layout that its agent reports, a stack revision, or the service's claim on a volume that it does not otherwise
+ * mount. */
 #ifndef CONCLAVE_SCHEDULER_API_VOLUMES_NESTED_LAYOUTS_H
 #define CONCLAVE_SCHEDULER_API_VOLUMES_NESTED_LAYOUTS_H
 

@@ -1,12 +1,40 @@
 /* SPDX-License-Identifier: Apache-2.0
  * A slot claims the volumes that it writes: at a launch, or where its copy was when the feature level was raised. */
+#include <stdio.h>
+#include <string.h>
+
 #include "scheduler/apply/services/apply_services.h"
 #include "scheduler/apply/volumes/apply_volumes.h"
 #include "scheduler/state/volumes/homes.h"
+#include "services/spec/spec_subpaths.h"
+
+#define VOLUME_SUBPATHS_LEVEL 6
+#define VOLUME_SUBPATHS_BYTES 1024 /* Further paths are not recorded. */
 
 static const struct policy *policy_if_writes(const struct state *state, uint64_t version) {
     const struct policy *policy = &state_version(state, version)->policy;
     return policy->writes && state_keeps_volumes(state) ? policy : NULL;
+}
+
+static bool subpath_is_listed(const char *list, const char *path) {
+    for (const char *end; (end = strchr(list, ':')); list = end + 1)
+        if ((size_t)(end - list) == strlen(path) && !strncmp(list, path, strlen(path))) return true;
+    return false;
+}
+
+/* The record outlasts the stack's revisions, and needs no agent (api/volumes/nested_layouts.h). */
+static void subpaths_record(struct state *state, const struct volume *volume, const Conclave__Services__Spec *spec) {
+    const size_t name_len = strlen(volume->name);
+    char list[VOLUME_SUBPATHS_BYTES];
+    if (!spec->n_subpaths || state_config(state)->level < VOLUME_SUBPATHS_LEVEL) return;
+    for (size_t i = 0; i < spec->n_volumes; i++) {
+        const char *mount = spec->volumes[i];
+        if (strncmp(mount, volume->name, name_len) != 0 || mount[name_len] != ':') continue;
+        const char *path = spec_subpath(spec, mount);
+        if (!path || subpath_is_listed(volume->subpaths, path)) continue;
+        if (snprintf(list, sizeof list, "%s%s:", volume->subpaths, path) < (int)sizeof list)
+            text_set(&volume_change(state, volume)->subpaths, list);
+    }
 }
 
 void slot_bind(struct apply *a, const struct slot *slot, const struct task *task) {
@@ -20,6 +48,7 @@ void slot_bind(struct apply *a, const struct slot *slot, const struct task *task
         const struct volume *volume = state_volume_at(a->state, role, mount->name, agent->uuid);
         if (!volume) volume = volume_add(a, role, mount->name, agent);
         claim_set(a->state, volume, service, claim_index(service, slot), slot->number);
+        subpaths_record(a->state, volume, state_version(a->state, slot->version)->parsed);
         replication_follow(a, volume, mount, task);
     }
 }

@@ -70,6 +70,7 @@ static void home_change(struct apply *a, const struct volume *source, const stru
     copy->created_wall_ms = source->created_wall_ms;
     copy->predecessor = source->number;
     copy->epoch = source->epoch;
+    text_set(&copy->subpaths, source->subpaths);
     copy->restored_from = source->restored_from;
     copy->inherited_backup = source->inherited_backup;
     copy->inherited_at = source->inherited_at;

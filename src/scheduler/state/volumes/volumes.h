@@ -147,6 +147,7 @@ struct volume_list { /* the volumes of a family, or those of a home; oldest firs
     X(1533, primary_image, U64)    /* ID of the trashed image that the primary takes over, until it serves; or 0 */    \
     X(1534, secondary_image, U64)  /* likewise, until a secondary is current */                                        \
     X(1960, primaries, BLOB)       /* the latest primaries, for volume_primary_at */                                   \
+    X(1962, subpaths, TEXT)        /* that its writers have mounted since level 6, each followed by a colon */         \
     X(1500, inherited_backup, U64) /* ID of a backup of its data from before a restore (backup_lineage.h), or 0 */     \
     X(1501, inherited_at, U64)     /* the number of the newest restore point at that time */
 
