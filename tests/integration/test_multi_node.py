@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Slurm jobs on two machines. tests/slurm/two_nodes.py compares the options of srun with Slurm's."""
 
+import subprocess
+import sys
+
 import pytest
 from marks import needs_root
 from multi_node_site import multi_node_site
@@ -63,6 +66,19 @@ srun -N1 -n1 -w $second sh -c 'hostname; exit 3' 2>errors"""
     assert f"/{other}/" in others[1] and own[0] != others[0]
     assert site.lines("out") == [f"2,1 none none {host},{other}", "0: 100000", "1: 100000", other]
     assert site.lines("errors") == [f"srun: error: {other}: task 0: Exited with exit code 3"]
+
+
+def test_a_job_is_requeued_if_another_process_has_its_port(site):
+    hold = "import socket; held = [socket.create_server(('', p)) for p in range(31000, 31100)]; print(); input()"
+    line = ["ip", "netns", "exec", "a2", sys.executable, "-uc", hold]
+    with subprocess.Popen(line, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+        assert holder.stdout.readline()
+        number = start(site, "echo $SLURM_RESTART_COUNT >>runs; srun true")
+        until("a second attempt", lambda: "Restarts=0" not in site.out(f"scontrol show job {number}"))
+        holder.communicate(b"\n")
+    state_await(site, number, "COMPLETED")
+    [restarts] = site.lines("runs")
+    assert int(restarts) > 0
 
 
 def test_a_job_spans_machines_only_by_its_role_or_its_size(site):

@@ -97,6 +97,7 @@ int step_link_listen(const struct step_job *job, struct err *err) {
     int fd = socket_listen(own->host, port, AF_UNSPEC);
     if (fd == -EADDRNOTAVAIL) fd = socket_listen(NULL, port, AF_INET6);
     if (fd == -EAFNOSUPPORT) fd = socket_listen(NULL, port, AF_INET);
+    if (fd == -EADDRINUSE) return err_set(err, ERR_EXISTS, "cannot listen on port %s: another process uses it", port);
     return fd < 0 ? err_sys(err, -fd, "cannot listen on port %s", port) : fd;
 }
 

@@ -29,7 +29,7 @@ struct step_link {
 
 /* Call this once, before any other function. The process must ignore or block SIGPIPE. */
 void step_links_init(void);
-/* Returns a socket that listens on this member's port, or an error. */
+/* Returns a socket that listens on this member's port, or an error. ERR_EXISTS: the port is taken. */
 int step_link_listen(const struct step_job *job, struct err *err);
 /* Takes ownership of `fd`. After these three, the link must not move until it is closed. */
 int step_link_accept(struct step_link *ret, const struct step_job *job, int fd);

@@ -14,6 +14,7 @@
 #include "cli/slurm_step/srun.h"
 
 #define HELLO_RETRIES 3
+#define PORT_ATTEMPTS 10 /* of the job; a taken port fails the last one */
 #define NAME_LETTERS  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
 
 /* Sends one request, and closes the link. */
@@ -108,6 +109,14 @@ static void standard_streams_open(void) {
     if (fd >= 0) (void)close(fd);
 }
 
+/* The script starts only after all members have answered, so nothing has run yet. The next attempt gets other ports. */
+static int start_fail(const struct step_job *job, const struct err *err) {
+    if (err->code != ERR_EXISTS || job->attempt >= PORT_ATTEMPTS || step_variable_number("SLURM_WRAP_NO_REQUEUE", 0))
+        return slurm_fail("%s", err->text);
+    step_job_append(job, STEP_REQUEUE_FILE, "");
+    return slurm_fail("%s; the job is requeued", err->text);
+}
+
 int slurmstepd_main(int argc, char **argv) {
     static struct step_job job;
     struct step_daemon daemon;
@@ -123,7 +132,7 @@ int slurmstepd_main(int argc, char **argv) {
     if (!strcmp(command, "end")) return job_end(&job, &err) ? slurm_fail("%s", err.text) : 0;
     if (strcmp(command, "start") != 0 && strcmp(command, "serve") != 0)
         return slurm_fail("unknown command '%.40s'", command);
-    if (step_job_key_take(&job, &err) || step_daemon_open(&daemon, &job, &err)) return slurm_fail("%s", err.text);
+    if (step_job_key_take(&job, &err) || step_daemon_open(&daemon, &job, &err)) return start_fail(&job, &err);
     if (!strcmp(command, "serve")) return step_daemon_run(&daemon);
     return job_start(&job, &daemon, &err) ? slurm_fail("%s", err.text) : 0;
 }
