@@ -10,6 +10,7 @@ ready_file=${FLOATING_READY_FILE:-/run/floating-ip/ready}
 # every second, and after which the kernel removes it. Conclave never takes such an address for the host's own.
 lifetime_s=5
 handover_port=112
+vrrp_protocol=112
 every_host=false
 [[ ${FLOATING_EVERY_HOST:-} != true ]] || every_host=true
 
@@ -246,8 +247,9 @@ handover_announce() {
 # socat limits the time to connect. The longer timeout gives an overloaded host time to start socat.
 # When a partition ends, two hosts announce the address, and an ARP cache can keep the one that then yields. The holder
 # therefore repeats its announcement every second.
-# Backups adopt the holder's interval. Until then, three of their own intervals must exceed the longest one, which is
-# 1 second, or a restarted copy would take the address during an update.
+# Backups adopt the holder's interval. Until then, three of their own intervals must exceed the longest usual one, which
+# is 1 second, or a restarted copy would take the address during an update.
+# config_print [INTERVAL]
 config_print() {
     local connect interval_s=1 tracked='track_script {\nproxy_reachable\nproxy_local\n}'
     connect="$(command -v socat) -lf /dev/null -u /dev/null TCP4:$host_address:$PROXY_PORT,connect-timeout=0.8"
@@ -285,7 +287,7 @@ vrrp_instance floating_ip {
     interface $vrrp_interface
     virtual_router_id $router_id
     priority 100
-    advert_int $interval_s
+    advert_int ${1:-$interval_s}
     virtual_ipaddress {
         $FLOATING_IP/32 dev $interface
     }
@@ -297,10 +299,50 @@ CONFIG
     echo '}'
 }
 
+# In an update that adds this host, the holder does not advertise to it before its own copy is replaced. keepalived
+# would take that silence for a failure, so it starts only once the holder is heard or the address does not respond.
+holder_await() {
+    local since_s=$SECONDS
+    ((${#peers[@]})) || return 0
+    while proxy_accepts "$FLOATING_IP" || proxy_accepts "$FLOATING_IP"; do
+        ! timeout 1.2 socat -u "IP4-RECVFROM:$vrrp_protocol,bind=$vrrp_address" /dev/null || break
+        ready_report
+        if ((SECONDS - since_s >= 60)) && [[ ! -s $run/holder.problem ]]; then
+            problem_set holder "the holder's VRRP packets do not arrive; allow IP protocol 112 in the firewall" &
+        fi
+        sleep 0.2
+    done
+    problem_set holder &
+}
+
+proxy_stays() { [[ ! -e ${MESOS_SANDBOX:-$run}/floating-ip.drain ]] && proxy_accepts "$host_address" 1; }
+
+# A holder that stops beside a working proxy is usually being updated, so it leaves the address to this host's next
+# copy. It advertises a long interval, three of which the backups then wait, and kills keepalived before that can
+# resign. The wait for that advertisement also gives the agent time to report a drain. Fails if the holder must resign.
+keepalived_suspend() {
+    proxy_stays && config_print 2.5 >"$run/keepalived.conf" && kill -HUP "$keepalived" || return 1
+    sleep 1.5
+    proxy_stays && [[ $(ip -4 -o address show to "$FLOATING_IP/32") ]] || return 1
+    disown "$keepalived"
+    kill -STOP "$keepalived" # It would restart its child.
+    kill -KILL "$(<"$run/vrrp.pid")" "$keepalived"
+    lifetime_s=7 address_renew
+    handover_announce # in case no copy follows
+}
+
 # Follows the state changes that keepalived reports, as lines such as: INSTANCE "floating_ip" MASTER 200
+# keepalived starts as a backup, so a copy that has inherited the address keeps it for the length of an election.
 keepalived_run() {
-    local state states holds=false stops=false
+    local state states has_state=false holds=false stops=false inherits_until_s=0
     config_print >"$run/keepalived.conf"
+    if [[ $(ip -4 -o address show to "$FLOATING_IP/32") ]] && proxy_stays; then
+        inherits_until_s=$((SECONDS + 6))
+        : >"$run/serves"
+        address_renew
+    else
+        holder_await
+    fi
     if $every_host; then
         echo 0 >"$run/priority"
         job_start proxy_watch
@@ -317,20 +359,29 @@ keepalived_run() {
     while kill -0 "$keepalived" 2>/dev/null; do
         if $stops; then
             stops=false
+            if $holds && keepalived_suspend; then
+                is_suspended=true
+                return
+            fi
             handover_announce
             kill "$keepalived" || true
         fi
         if read -r -t 1 -u "$states" _ _ state _; then
-            ready_report
             case $state in
-            MASTER) holds=true ;;
-            BACKUP | FAULT | STOP)
-                holds=false
-                address_release
-                ;;
+            MASTER) holds=true inherits_until_s=0 ;;
+            BACKUP | FAULT | STOP) holds=false ;;
             esac
+            has_state=true
         fi
-        if $holds; then address_hold; fi
+        if $holds; then
+            address_hold
+        elif ((SECONDS < inherits_until_s)); then
+            address_renew
+            continue
+        elif [[ -e $run/holds ]]; then
+            address_release
+        fi
+        if $has_state; then ready_report; fi
     done
     wait "$keepalived"
 }
@@ -651,8 +702,10 @@ ready_report() {
 clean_up() {
     local job
     trap '' USR1
-    # Without VRRP, the address's lifetime bridges the time until the next copy starts, or another host takes over.
-    if [[ $FLOATING_MODE == vrrp ]] || { $every_host && [[ ${is_delivered:-1} == 0 ]]; }; then
+    # Unless it is released, the address's lifetime bridges the time until the next copy or another host takes over.
+    if $is_suspended; then
+        :
+    elif [[ $FLOATING_MODE == vrrp ]] || { $every_host && [[ ${is_delivered:-1} == 0 ]]; }; then
         address_release
     elif $every_host && [[ -e $run/holds ]]; then
         lifetime_s=9 address_renew || true # In a drain, the proxy serves until the next holder's hook has succeeded.
@@ -671,7 +724,7 @@ if [[ ($FLOATING_MODE == vrrp || $every_host == true) && ${listed[*]} && -z $vrr
 fi
 
 run=$(mktemp -d /dev/shm/floating-ip.XXXXXX)
-hook_group='' ready_reported=false
+hook_group='' ready_reported=false is_suspended=false
 trap clean_up EXIT
 trap 'exit 0' TERM INT
 trial_begin

@@ -3,6 +3,7 @@
 a global BusyBox web server stands in for the proxy. The tests depend on their order."""
 
 import contextlib
+import re
 import socket
 from collections.abc import Iterator
 
@@ -82,10 +83,25 @@ def test_a_host_that_is_not_a_peer_raises_a_warning(hosts):
     [text] = wait_until("the warning", PATIENCE, lambda: peer_warnings(hosts), 0.2)
     assert "cannot move to a3" in text
     hosts.cli("status")
-    hosts.down("floating-ip")
-    address_up(hosts, hosts.agents)
-    wait_until("a holder", PATIENCE, lambda: hosts.cluster.status()["floating_ips"][0].get("holders"), 0.2)
-    assert not peer_warnings(hosts)
+
+
+def test_adding_a_peer_leaves_the_address_and_its_connections_alone(hosts):
+    old = holder(hosts)
+    task = wait_until("the site", PATIENCE, lambda: who(PUBLIC_IP, timeout=1), 0.2)[0]
+    with socket.create_connection((PUBLIC_IP, 80), PATIENCE) as connection, Load([PUBLIC_IP]) as load:
+        connection.sendall(b"GET /cgi-bin/who HTTP/1.0\r\n")
+        address_up(hosts, hosts.agents)
+        load.goes_on()
+        connection.sendall(b"\r\n")
+        assert task in connection.makefile().read()
+    assert not load.failures and {answer[0] for answer in load.answers} == {task}
+    assert holder(hosts) is old and not peer_warnings(hosts)
+
+
+def test_busy_tasks_cannot_starve_the_copy_that_holds_the_address(hosts):
+    specs = [path.read_bytes() for path in holder(hosts).dir.glob("**/containers/*/*/spec")]
+    heavy = [spec for spec in specs if re.search(rb"cpu\W65536", spec)]
+    assert heavy and all(b"floating-ip.sh" in spec for spec in heavy)
 
 
 def test_maintenance_drains_the_proxy_first_and_leaves_no_drain(hosts):

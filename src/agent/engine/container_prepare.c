@@ -10,6 +10,7 @@
 
 #include "agent/network/proxy_directory.h"
 #include "agent/host/container_order.h"
+#include "agent/task/floating_ip.h"
 #include "agent/task/plan.h"
 #include "agent/common/freezer.h"
 #include "agent/common/preparer.h"
@@ -296,7 +297,9 @@ static int launch_plan(struct preparation *p, const struct launch *launch) {
         user_find(plan_user(info, launch->user), &p->host, p->groups, sizeof p->groups / sizeof p->groups[0], &err);
     if (rc == ERR_INVALID) return refuse(p, ERR_INVALID, TASK_ERROR, REASON_TASK_INVALID, err.text);
     if (rc) return refuse(p, ERR_INVALID, TASK_FAILED, REASON_LAUNCH_FAILED, err.text);
-    return plan_make(info, &p->task->key, &launch->resources, &p->host, &p->arena, &p->spec, p->refusal);
+    rc = plan_make(info, &p->task->key, &launch->resources, &p->host, &p->arena, &p->spec, p->refusal);
+    if (rc == 0 && task_floating_ip(p->task)) p->spec.cpu_shares = FLOATING_IP_CPU_SHARES;
+    return rc;
 }
 
 static int prepare(struct preparation *p, const struct launch *launch) {

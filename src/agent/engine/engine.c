@@ -21,13 +21,12 @@
 #include "agent/lifecycle/step_check.h"
 #include "agent/shim/shim.h"
 #include "agent/task/cpu_binding.h"
+#include "agent/task/floating_ip.h"
 #include "agent/task/gpus.h"
 #include "agent/task/plan.h"
-#include "agent/task/tenancy.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/lease.h"
-#include "base/ipv4.h"
 #include "base/log.h"
 #include "base/rng.h"
 #include "wire/resources_use.h"
@@ -225,26 +224,6 @@ static void container_describe(struct instance *task, const Mesos__V1__TaskInfo 
     task->mem_limit = limits.mem_bytes == UINT64_MAX ? 0 : limits.mem_bytes;
 }
 
-/* The report of a floating IP raises alarms for the whole cluster, so it must come from a task that could hold one. */
-static bool controls_host(const struct launch_task *launched) {
-    struct container_request request;
-    return launched->trusted || (container_request_read(launched->info->container, &request, NULL) == 0 &&
-                                 tenancy_is_host_root(launched, &request));
-}
-
-/* Recognizes examples/floating-ip by two of its variables, which the example has set in every release. */
-static uint32_t floating_ip_of(const Mesos__V1__TaskInfo *info) {
-    const Mesos__V1__Environment *environment = info->command ? info->command->environment : NULL;
-    uint32_t address = 0;
-    bool has_router_id = false;
-    for (size_t i = 0; environment && i < environment->n_variables; i++) {
-        const char *name = environment->variables[i]->name, *value = environment->variables[i]->value;
-        if (value && !strcmp(name, "FLOATING_IP")) (void)ipv4_parse(value, strlen(value), &address);
-        has_router_id |= !strcmp(name, "FLOATING_ROUTER_ID");
-    }
-    return has_router_id ? address : 0;
-}
-
 /* Fills in the task's resources, time limits, health check and display fields. Returns false if memory runs out. */
 static bool describe(struct instance *task, const struct launch_task *launched) {
     const Mesos__V1__TaskInfo *info = launched->info;
@@ -266,8 +245,7 @@ static bool describe(struct instance *task, const struct launch_task *launched) 
     task->completion_ms = plan_completion_ms(info);
     task->warning = warning[0] ? strdup(warning) : NULL;
     checkups_describe(task, info);
-    if (task->copy && !task->confined && !task->own_network && controls_host(launched))
-        task->floating_ip = floating_ip_of(info);
+    if (task->copy && !task->confined && !task->own_network) task->floating_ip = task_floating_ip(launched);
     step_check_init(task, info);
     port_check_init(task, launched->routed_ports, launched->routed_port_n);
     if (launched->reports_unopened) port_check_expose(task, launched->exposed_ports, launched->exposed_port_n);
