@@ -159,3 +159,33 @@ def test_only_a_trusted_address_can_name_the_visitor(bed):
     assert visitor(bed.host, b"PROXY TCP4 198.51.100.8 192.0.2.1 4000 443\r\n", forwarded) == "198.51.100.8"
     bed.cli("proxy", "up", "--trust", "none", "--detach")
     bed.until("the update", lambda: visitor(bed.host, forwarded=forwarded) == OUTSIDE)
+
+
+def test_the_running_proxy_judges_references_to_files_that_the_masters_cannot_read(bed):
+    """The file is a template. A middleware of the entry point blocks the masters, but not this test."""
+    own = f"""# {{{{ 1 }}}}
+http:
+  middlewares: {{own: {{compress: {{}}}}, gate: {{ipAllowList: {{sourceRange: [{OUTSIDE}]}}}}}}
+  serversTransports: {{slow: {{maxIdleConnsPerHost: 9}}}}
+tls: {{options: {{modern: {{minVersion: VersionTLS13}}}}}}
+"""
+    bed.pebble.names_point(dict.fromkeys((*NAMES, "three.test"), bed.host))
+    bed.cli("down", "-p", "proxy")
+    gate = {"TRAEFIK_ENTRYPOINTS_WEBSECURE_HTTP_MIDDLEWARES": "gate@file"}
+    edited_deploy(bed, own, environment=gate, volumes=["plugins:/plugins"])
+    bed.cli("proxy", "up", "--update")
+    site, transport = {"a.rule": "Host(`three.test`)"}, "traefik.http.services.a.loadbalancer.serversTransport"
+    bed.up("three", site_stack(site))
+    for key in "a.middlewares", "a.tls.options", transport:
+        done = bed.up("three", site_stack(site | {key: "missing@file"}), status=1)
+        assert "nothing was changed" in done.stderr and "no valid missing" in done.stderr
+    assert visit(bed.host, "three.test")[0] == 200
+    site |= {"a.middlewares": "own@file", "a.tls.options": "modern@file", transport: "slow@file"}
+    assert "not confirmed" not in bed.up("three", site_stack(site)).stderr
+
+    added = site_stack(site | {"b.rule": "Host(`four.test`)", "b.tls.options": "missing@file"})
+    done = bed.up("three", added, "--atomic", status=1)
+    assert "has rejected router b of three-web" in done.stderr and "rolling stack three back" in done.stderr
+    assert "four.test" not in bed.text("inspect", "three-web") and visit(bed.host, "three.test")[0] == 200
+    bed.up("three", site_stack(site | {"b.rule": "HostRegexp(`^b[.]`)", "b.middlewares": "missing@file"}), status=1)
+    bed.until("the alert", lambda: "has rejected router b of three-web" in str(bed.get("status")), pause=0.3)

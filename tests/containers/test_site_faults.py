@@ -106,9 +106,11 @@ def test_a_twin_leads_to_no_service_and_only_the_clusters_proxy_gets_it(bed):
     bed.user("mine", "view")
     bed.tokens["proxy"] = bed.shell(PROXY, "cat /run/secrets/token").stdout.strip()
     assert "conclave-" not in configuration("mine", "masters.conclave.internal") + configuration("proxy", "master")
-    routers = json.loads(configuration("proxy", "masters.conclave.internal"))["http"]["routers"]
+    http = json.loads(configuration("proxy", "masters.conclave.internal"))["http"]
+    routers = http["routers"]
+    assert "conclave-certificate-round" in http["middlewares"]
     twins = [name.removeprefix("conclave-twin-") for name in routers if name.startswith("conclave-twin-")]
-    assert len(twins) == 9
+    assert len(twins) == 10
     for twin in twins:
         with contextlib.closing(connect(bed.host, "shop.test")) as connection:
             assert ask(connection, "CONCLAVE", f"/{twin}") == (307, "Temporary Redirect")

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/rng.h"
+#include "scheduler/reader/proxy/profile.h"
 #include "scheduler/sites/order_policy.h"
 #include "scheduler/sites/probes.h"
 #include "scheduler/sites/resolver_retry.h"
@@ -386,9 +387,24 @@ static void the_single_proxy_retries_within_the_limit_on_failures(void **unused)
     assert_int_equal(resolver_retries(site, DAY, true), 0);
 }
 
+static unsigned resolver_rounds(uint64_t from_ms, uint64_t to_ms) {
+    unsigned count = 0;
+    for (uint64_t ms = START + from_ms; ms < START + to_ms; ms += MINUTE)
+        count += resolver_round_wall_ms(START, ms) != resolver_round_wall_ms(START, ms + MINUTE);
+    return count;
+}
+
+static void a_polling_proxy_retries_within_that_limit_too(void **unused) {
+    (void)unused;
+    assert_in_range(resolver_rounds(0, HOUR), 2, 4);
+    assert_in_range(resolver_rounds(HOUR, DAY), 22, 24);
+    assert_int_equal(resolver_rounds(2 * DAY, 3 * DAY), 4);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(the_single_proxy_retries_within_the_limit_on_failures),
+        cmocka_unit_test(a_polling_proxy_retries_within_that_limit_too),
         TEST(a_certificate_is_renewed_by_the_fraction_of_its_lifetime),
         TEST(an_alert_comes_when_a_quarter_of_the_lifetime_is_left),
         TEST(no_hour_has_more_than_five_failures_whatever_users_do),

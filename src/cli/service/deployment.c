@@ -214,6 +214,12 @@ static int stack_conclude(const struct deployment *d, const struct stack_ref *st
     /* An unchanged file repeats an earlier revision. A later one is another command's, which must not be undone. */
     const RevisionRow *latest = history->revisions[0];
     if (!own && failed && latest->ticket < d->ticket && strcmp(latest->status, "deployed") != 0) own = latest;
+    /* The masters judge only the copies, so they do not roll this revision back. */
+    if (d->is_rejected && d->atomic && own == latest && !strcmp(own->status, "deployed") && history->rollback_to) {
+        stack_report("rolling stack %s back to revision %" PRIu64, stack->name, history->rollback_to);
+        (void)stack_roll_back(stack, history->rollback_to);
+        return 1;
+    }
     if (own && (failed || (d->atomic && own->failure))) return failure_report(d, stack, history, own);
     if (own && d->atomic)
         service_say(stack->client, "stack %s: revision %" PRIu64 " is %s", stack->name, own->revision, own->status);

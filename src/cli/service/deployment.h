@@ -16,6 +16,7 @@ struct deployment {
     bool atomic;
     bool confirmed;     /* a change of the git repository only causes a warning */
     bool is_incidental; /* it does not protect unchanged services from older deployments */
+    bool is_rejected;   /* its copies run, but the proxy has rejected a router */
     /* private */
     uint64_t ticket;
     struct git_origin origin;

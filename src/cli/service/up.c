@@ -2,11 +2,15 @@
  * conclave up applies the services of a Compose file. All are checked before the first one changes. */
 #include "cli/service/up.h"
 
+#include "base/clock.h"
+#include "cli/service/router_wait.h"
 #include "cli/service/site_problems.h"
 #include "cli/service/up_private.h"
 
 int up_apply(struct up *u) {
     bool submits = u->client->submits && u->client->deployment && !u->plan_only && u->count;
+    int rc = u->plan_only || u->waiting.detach || u->is_builtin ? 0 : references_await(u);
+    if (rc) return rc;
     return submits ? up_submit(u) : up_sequence(u);
 }
 
@@ -15,10 +19,13 @@ void up_done(struct up *u) {
 }
 
 int up_await(struct up *u) {
+    const uint64_t begun_ms = clock_mono_ms();
     if (u->waiting.detach && u->deployment.ticket) u->orphans.after.count = 0; /* The masters remove them. */
     int rc = orphans_wait(u->project, &u->waiting, u->awaited, u->count, &u->orphans);
     if (rc == 0) values_confirm(u->client, &u->values);
-    if (rc == 0 && !u->waiting.detach && !u->is_builtin) site_problems_warn(u->client, u->services, u->count);
+    if (rc || u->waiting.detach || u->is_builtin) return rc;
+    rc = routers_await(u, begun_ms);
+    if (rc == 0) site_problems_warn(u->client, u->services, u->count);
     return rc;
 }
 

@@ -41,6 +41,7 @@ static bool batch_same(const struct batch_question *a, const struct batch_questi
 bool question_same(const struct question *a, const struct question *b) {
     if (!caller_same(question_caller(a), question_caller(b))) return false;
     if (a->drill_kind != b->drill_kind || a->details != b->details) return false;
+    if (a->for_own_proxy != b->for_own_proxy || memcmp(&a->trials, &b->trials, sizeof a->trials) != 0) return false;
     if (a->form != b->form || a->encoding != b->encoding || !batch_same(&a->batch, &b->batch)) return false;
     return a->kind == b->kind && a->by_agent == b->by_agent && a->by_framework == b->by_framework &&
            a->by_task == b->by_task && a->find == b->find && a->ascending == b->ascending && a->live == b->live &&

@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "scheduler/reader/proxy/reference_trials.h"
 #include "scheduler/reader/services/app_question.h"
 #include "scheduler/state/services/services.h"
 #include "scheduler/state/sight.h"
@@ -104,6 +105,7 @@ struct question {
     bool for_own_proxy;                  /* Traefik's configuration: the cluster's polling proxy may be the asker */
     bool stale;                          /* the answer says that this master may have missed changes */
     uint64_t offset, limit;
+    struct reference_trials trials; /* of QUESTION_PROXY */
     struct app_question apps;
     struct batch_question batch;
     uint32_t drill_kind; /* of the drill to plan; 0: only survey the cluster */

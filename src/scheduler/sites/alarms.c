@@ -137,6 +137,19 @@ static void routeless_alarm_add(const struct site_context *c, const struct servi
     }
 }
 
+static void blocked_alarm_add(const struct site_context *c, const struct service *proxy, struct alarms *ret) {
+    if (!c->routers.marker || !expects_twins(c, state_version(c->lead->state, proxy->version)->parsed)) return;
+    for (const struct proxy_host *h = c->hosts; h < c->hosts + c->host_count; h++) {
+        ret->sites_unknown |= is_new_leader(c) && h->blocked_checks && h->blocked_checks < ROUTER_FAILED_CHECKS;
+        if (h->blocked_checks < ROUTER_FAILED_CHECKS) continue;
+        alarms_add(ret, ALARM_PROXY_NOT_RESPONDING, 0,
+                   "let the masters' addresses pass the middlewares of the entry point " ENTRY_POINT_HTTPS,
+                   "the proxy blocks the leader's checks, so a rejected router raises no alert");
+        alarms_last_only_warns(ret);
+        return;
+    }
+}
+
 /* An interrupted conversion leaves working sites, so nothing else would reveal it. */
 static void conversion_alarm_add(const struct site_context *c, const struct service *proxy, struct alarms *ret) {
     const struct version *version = state_version(c->lead->state, proxy->version);
@@ -200,6 +213,7 @@ void site_alarms_add(const struct site_context *c, const struct site_circumstanc
     }
     proxy_alarms_add(c, proxy, ret);
     routeless_alarm_add(c, proxy, ret);
+    blocked_alarm_add(c, proxy, ret);
     conversion_alarm_add(c, proxy, ret);
     router_alarms_add(c, circumstances, ret);
     if (c->role_over_limit) {

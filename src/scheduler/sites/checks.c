@@ -120,14 +120,16 @@ static void proxy_add(struct draft *d, struct proxy_host *host, uint64_t now_ms)
     const struct site_table *sites = &d->context->table;
     const PlannedRouter *routers[ROUTERS_PER_CHECK];
     Check *check = check_add(d, host, "");
-    check->n_twins = 1 + router_table_choose(&d->context->routers, host->agent, &host->router_turns, now_ms, routers);
+    const size_t first = d->context->routers.marker ? 2 : 1; /* after the ID 0 and the marker */
+    check->n_twins =
+        first + router_table_choose(&d->context->routers, host->agent, &host->router_turns, now_ms, routers);
     check->twins = arena_alloc(&d->arena, check->n_twins * sizeof(Twin *));
     CHECK(check->twins);
     for (size_t i = 0; i < check->n_twins; i++) {
         check->twins[i] = ARENA_MESSAGE(&d->arena, Twin, CONCLAVE__SITE_WORK__CHECK__TWIN__INIT);
         CHECK(check->twins[i]);
-        check->twins[i]->id = i ? routers[i - 1]->id : 0;
-        check->twins[i]->tcp = i && routers[i - 1]->tcp;
+        if (i) check->twins[i]->id = i < first ? d->context->routers.marker : routers[i - first]->id;
+        check->twins[i]->tcp = i >= first && routers[i - first]->tcp;
     }
     for (size_t i = 0; i < sites->count && !check->server_name; i++) {
         const struct site_findings *f = &sites->entries[i]->findings;
@@ -210,14 +212,16 @@ static void own_addresses_add(const struct site_context *c, Conclave__SiteWork__
 static void proxy_finding_take(struct site_context *c, struct proxy_host *host, const Finding *finding,
                                uint64_t now_ms) {
     host->is_checking = false;
-    host->check_due_ms = now_ms + PROXY_MS;
+    host->check_due_ms = now_ms + (router_table_has_new(&c->routers) ? CONFIRMATION_MS : PROXY_MS);
     if (!finding->has_connected) return;
     host->is_checked = true;
     host->has_responded |= finding->status != 0;
     host->failed_checks = finding->status ? 0 : host->failed_checks + 1;
     if (finding->has_lacks_routes) host->routeless_checks = finding->lacks_routes ? host->routeless_checks + 1 : 0;
+    if (finding->has_lacks_routes) host->blocked_checks = finding->hides_twins ? host->blocked_checks + 1 : 0;
+    host->answers_twins = finding->has_lacks_routes && !finding->lacks_routes;
     const bool is_unconfirmed = host->routeless_checks && host->routeless_checks < ROUTER_FAILED_CHECKS;
-    if (router_table_take(&c->routers, host->agent, finding) || host->failed_checks || is_unconfirmed)
+    if (router_table_take(&c->routers, host->agent, finding, now_ms) || host->failed_checks || is_unconfirmed)
         host->check_due_ms = now_ms + CONFIRMATION_MS;
 }
 

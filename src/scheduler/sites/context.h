@@ -14,9 +14,10 @@ struct proxy_host { /* a machine with a healthy copy of the proxy */
     uint32_t agent;
     uint32_t address; /* at which the leader can expect ports 80 and 443; 0: there is none */
     uint64_t check_due_ms;
-    unsigned failed_checks, routeless_checks; /* in a row */
+    unsigned failed_checks, routeless_checks, blocked_checks; /* in a row */
     struct router_turns router_turns;
     bool is_checking, is_checked, has_responded;
+    bool answers_twins; /* in its last check */
 };
 
 struct site_context {

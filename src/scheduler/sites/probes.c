@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/ipv4.h"
 #include "net/tls_cert.h"
+#include "scheduler/reader/proxy/twins.h"
 #include "scheduler/sites/table.h"
 #include "scheduler/sites/x509.h"
 #include "wire/overlay/proxy_file.h"
@@ -42,7 +43,7 @@ struct probe {
 };
 
 struct response {
-    bool connected, is_unrouted;
+    bool connected, is_unrouted, is_loaded;
     long status;
     CURLcode code;
     char body[128]; /* its beginning */
@@ -76,7 +77,9 @@ static const char *served_chain(CURL *easy, struct arena *arena) {
 
 static size_t on_header(char *data, size_t size, size_t count, void *ctx) {
     static const char unrouted[] = "location: " SITE_UNROUTED_LOCATION "\r\n";
+    static const char loaded[] = "location: " TWIN_LOADED_LOCATION "\r\n";
     struct response *r = ctx;
+    r->is_loaded |= size * count == strlen(loaded) && !strncasecmp(data, loaded, strlen(loaded));
     r->is_unrouted |= size * count == strlen(unrouted) && !strncasecmp(data, unrouted, strlen(unrouted));
     return size * count;
 }
@@ -162,12 +165,12 @@ static void proxy_ask(struct probe *p, Finding *ret) {
 }
 
 static struct response twin_ask(struct probe *p, CURL *easy, const Conclave__SiteWork__Check__Twin *twin,
-                                const char *host) {
+                                const char *host, const char *path) {
     char url[CERTIFICATE_NAME_MAX + 64];
     if (twin->tcp)
-        (void)snprintf(url, sizeof url, "https://" TWIN_ID_FORMAT TWIN_DOMAIN "/", twin->id);
+        (void)snprintf(url, sizeof url, "https://" TWIN_ID_FORMAT TWIN_DOMAIN "%s", twin->id, path);
     else
-        (void)snprintf(url, sizeof url, "https://%s/" TWIN_ID_FORMAT, host, twin->id);
+        (void)snprintf(url, sizeof url, "https://%s%s" TWIN_ID_FORMAT, host, path, twin->id);
     return request_perform(p, easy, url, p->check->proxy, ADDRESS_MS);
 }
 
@@ -185,15 +188,18 @@ static void twins_ask(struct probe *p, Finding *ret) {
     curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     for (size_t i = 0; i < check->n_twins && clock_mono_ms() < deadline_ms; i++) {
         const Conclave__SiteWork__Check__Twin *twin = check->twins[i];
-        struct response r = twin_ask(p, easy, twin, host);
+        struct response r = twin_ask(p, easy, twin, host, "/");
         if (!r.status && !twin->tcp && check->server_name && host == check->proxy) {
             host = check->server_name;
-            r = twin_ask(p, easy, twin, host);
+            r = twin_ask(p, easy, twin, host, "/");
         }
+        const bool is_blocked = r.status && r.status != 404 && !r.is_unrouted && !r.is_loaded;
+        if (is_blocked) r.is_unrouted = twin_ask(p, easy, twin, host, TWIN_BARE_PATH).status == 404;
         const bool is_closed = !r.status && r.code != CURLE_COULDNT_CONNECT && r.code != CURLE_OPERATION_TIMEDOUT;
         if (!twin->id) {
             ret->has_lacks_routes = r.status != 0;
             ret->lacks_routes = r.status == 404;
+            ret->has_hides_twins = ret->hides_twins = is_blocked && !r.is_unrouted;
         } else if (r.is_unrouted) {
             ret->rejected_routers[ret->n_rejected_routers++] = twin->id;
         } else if (twin->tcp ? is_closed : r.status != 0) {

@@ -21,9 +21,13 @@ static struct router_entry *router_find(const struct router_table *t, uint64_t i
     return place ? &t->entries[place - 1] : NULL;
 }
 
+const struct router_entry *router_table_find(const struct router_table *t, uint64_t id) {
+    return router_find(t, id);
+}
+
 bool router_table_fill(struct router_table *t, const Conclave__SiteWork__Plan *plan) {
     const size_t count = plan ? plan->n_routers : 0;
-    struct router_table next = {.entries = calloc(count + 1, sizeof *next.entries)};
+    struct router_table next = {.entries = calloc(count + 1, sizeof *next.entries), .marker = plan ? plan->marker : 0};
     bool has_new = false;
     CHECK(next.entries);
     for (size_t i = 0; i < count; i++) {
@@ -54,6 +58,12 @@ bool router_is_undecided(const struct router_entry *router) {
     return !router->was_chosen || (router->failures && router->failures < ROUTER_FAILED_CHECKS);
 }
 
+bool router_table_has_new(const struct router_table *t) {
+    for (const struct router_entry *router = t->entries; router < t->entries + t->count; router++)
+        if (!router->was_chosen && !router->planned->rejected) return true;
+    return false;
+}
+
 /* Traefik logs an error for each request that the twin of a TCP router ends, so a working one is checked rarely. */
 size_t router_table_choose(struct router_table *t, uint32_t agent, struct router_turns *turns, uint64_t now_ms,
                            const PlannedRouter *ret[ROUTERS_PER_CHECK]) {
@@ -74,16 +84,20 @@ size_t router_table_choose(struct router_table *t, uint32_t agent, struct router
 }
 
 /* Only the proxy that has rejected a router can end the finding, because the cause may be on its machine. */
-bool router_table_take(struct router_table *t, uint32_t agent, const Conclave__SiteWork__Finding *finding) {
+bool router_table_take(struct router_table *t, uint32_t agent, const Conclave__SiteWork__Finding *finding,
+                       uint64_t now_ms) {
+    const bool is_current = finding->n_other_routers && finding->other_routers[0] == t->marker;
     bool awaits = false;
     for (size_t i = 0; i < finding->n_other_routers; i++) {
         struct router_entry *router = router_find(t, finding->other_routers[i]);
+        if (router) router->was_loaded = true;
         if (!router || (router->agent && router->agent != agent)) continue;
         router->agent = router->failures = 0;
-        router->was_loaded = true;
+        router->rejected_ms = 0;
     }
     for (size_t i = 0; i < finding->n_rejected_routers; i++) {
         struct router_entry *router = router_find(t, finding->rejected_routers[i]);
+        if (router && is_current) router->rejected_ms = now_ms;
         if (!router || (router->agent && router->agent != agent)) continue;
         router->agent = agent;
         if (router->failures < ROUTER_FAILED_CHECKS) router->failures++;

@@ -13,14 +13,16 @@ typedef Conclave__SiteWork__Plan__Router PlannedRouter;
 
 struct router_entry {
     const PlannedRouter *planned;
-    uint32_t agent;    /* whose proxy has rejected it, or 0 */
-    unsigned failures; /* consecutive checks of that proxy */
+    uint32_t agent;       /* whose proxy has rejected it, or 0 */
+    unsigned failures;    /* consecutive checks of that proxy */
+    uint64_t rejected_ms; /* when a proxy that had loaded the plan last lacked it, or 0 */
     bool was_chosen, was_loaded;
 };
 
 struct router_table { /* begins as all zeros */
     struct router_entry *entries;
     size_t count;
+    uint64_t marker;  /* of the plan */
     struct map index; /* private */
 };
 
@@ -33,11 +35,16 @@ struct router_turns { /* of one proxy; begins as all zeros */
 bool router_table_fill(struct router_table *t, const Conclave__SiteWork__Plan *plan);
 void router_table_done(struct router_table *t);
 
+const struct router_entry *router_table_find(const struct router_table *t, uint64_t id); /* or NULL */
+
+/* Whether a router has not been part of any check yet. */
+bool router_table_has_new(const struct router_table *t);
 /* Chooses the routers for the next check of an agent's proxy, and returns their number. */
 size_t router_table_choose(struct router_table *t, uint32_t agent, struct router_turns *turns, uint64_t now_ms,
                            const PlannedRouter *ret[ROUTERS_PER_CHECK]);
 /* Returns whether a rejection awaits its confirmation. */
-bool router_table_take(struct router_table *t, uint32_t agent, const Conclave__SiteWork__Finding *finding);
+bool router_table_take(struct router_table *t, uint32_t agent, const Conclave__SiteWork__Finding *finding,
+                       uint64_t now_ms);
 /* Call it when an agent no longer runs a proxy. */
 void router_table_forget(struct router_table *t, uint32_t agent);
 

@@ -2,6 +2,7 @@
 #include "scheduler/sites/sites.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -23,6 +24,7 @@
 #define REPLAN_MS        5000 /* after any change, for those that the fingerprint misses */
 #define CHOICE_MS        5000 /* because certificates expire, and keys arrive */
 #define KEYS_ARRIVAL_MS  30000
+#define TRIALS_MS        60000 /* after the last one was requested */
 #define PLAN_ARENA_BYTES (2 * (size_t)PROXY_FILE_BYTES_MAX)
 
 struct sites {
@@ -39,6 +41,9 @@ struct sites {
     uint64_t surveyed_index, survey_ms;
     uint64_t certificate_revision, choice_ms;
     uint64_t proxy_version;
+    uint64_t asked_version, planned_version; /* the newest service version of the request, and of the plan */
+    struct reference_trials trials;
+    uint64_t trials_end_ms;
 };
 
 /* ---- the table ---- */
@@ -80,6 +85,7 @@ static void plan_take(struct sites *s, const uint8_t *data, size_t len) {
     /* Without the plan, the table would be empty, and the proxies would lose their certificates. */
     s->is_planned = s->context.plan || !len;
     if (!s->is_planned) s->fingerprint = 0;
+    s->planned_version = s->asked_version;
     site_delivery_set_routes(&s->delivery, s->context.plan ? s->context.plan->file.data : NULL,
                              s->context.plan ? s->context.plan->file.len : 0);
     if (router_table_fill(&s->context.routers, s->context.plan)) proxy_hosts_check_soon(&s->context);
@@ -100,10 +106,13 @@ static void on_answer(void *ctx, int rc, const char *why, struct reader_answer *
 }
 
 static void plan_ask(struct sites *s) {
-    static const struct question q = {.kind = QUESTION_PROXY, .encoding = ENCODING_JSON, .limit = UINT64_MAX};
+    const struct question q = {
+        .kind = QUESTION_PROXY, .encoding = ENCODING_JSON, .limit = UINT64_MAX, .trials = s->trials};
     static const struct soft no_soft;
     const struct state *state = s->context.lead->state;
     struct buf answer;
+    for (const struct service *v = NULL; s->context.proxy && (v = state_service_next(state, v ? v->number : 0));)
+        if (v->version > s->asked_version) s->asked_version = v->version;
     if (s->context.proxy && !question_is_short(&q, state)) {
         s->request = reader_ask(s->context.parts->reader, &q, on_answer, s);
         if (!s->request) s->fingerprint = s->surveyed_index = 0;
@@ -159,8 +168,23 @@ static void survey(struct sites *s, uint64_t now_ms) {
     plan_ask(s);
 }
 
+static void trials_set(struct sites *s, const struct reference_trials *trials) {
+    if (memcmp(&s->trials, trials, sizeof *trials) != 0) s->fingerprint = s->surveyed_index = 0;
+    s->trials = *trials;
+}
+
+void sites_try_references(struct sites *s, const char *service, const struct reference_trials *trials) {
+    if (!s || s->context.delivery == PROXY_POLLS) return;
+    struct reference_trials next = *trials;
+    for (size_t i = 0; i < s->trials.count && next.count < REFERENCE_TRIALS_MAX; i++)
+        if (strcmp(s->trials.items[i].service, service) != 0) next.items[next.count++] = s->trials.items[i];
+    if (trials->count) s->trials_end_ms = clock_mono_ms() + TRIALS_MS;
+    trials_set(s, &next);
+}
+
 void sites_tick(struct sites *s, uint64_t now_ms) {
     struct site_context *c = &s->context;
+    if (s->trials.count && now_ms >= s->trials_end_ms) trials_set(s, &(struct reference_trials){0});
     survey(s, now_ms);
     if (!s->is_planned) return;
     if (s->certificate_revision != state_certificate_revision(c->lead->state) || now_ms >= s->choice_ms)
@@ -189,6 +213,14 @@ struct site_circumstances sites_circumstances(const struct sites *s) {
                                        .proxy_serves = proxy && !proxy->stopped && proxy->counts.ready > 0,
                                        .authority_error = *s->orders.authority_error ? s->orders.authority_error : NULL,
                                        .now_wall_ms = clock_wall_ms()};
+}
+
+const struct reference_trials *sites_trials(const struct sites *s) {
+    return &s->trials;
+}
+
+bool sites_have_read(const struct sites *s, const struct service *service) {
+    return service->version <= s->planned_version;
 }
 
 bool sites_outdated_hosts(const struct sites *s, bool shows_names, char ret[OUTDATED_HOSTS_BYTES]) {

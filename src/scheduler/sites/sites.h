@@ -10,6 +10,7 @@
 #define CONCLAVE_SCHEDULER_SITES_SITES_H
 
 #include "base/alarms.h"
+#include "scheduler/reader/proxy/reference_trials.h"
 #include "scheduler/sites/context.h"
 #include "scheduler/sites/verdict.h"
 #include "wire/overlay/proxy_receipt.h"
@@ -26,6 +27,11 @@ const struct site_context *sites_context(const struct sites *s);
 struct site_circumstances sites_circumstances(const struct sites *s);
 /* Returns false if every host of the proxy has confirmed the current certificates. Otherwise, it describes the rest. */
 bool sites_outdated_hosts(const struct sites *s, bool shows_names, char ret[OUTDATED_HOSTS_BYTES]);
+/* Replaces the trials of a service. It does nothing unless the cluster's proxy gets its routes from the agents. */
+void sites_try_references(struct sites *s, const char *service, const struct reference_trials *trials);
+const struct reference_trials *sites_trials(const struct sites *s);
+/* Whether the plan has the service's current labels. */
+bool sites_have_read(const struct sites *s, const struct service *service);
 void sites_alarms(const struct sites *s, struct alarms *ret);
 
 #endif

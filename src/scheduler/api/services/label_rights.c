@@ -5,6 +5,7 @@
 
 #include "scheduler/api/services/proxy_references.h"
 #include "scheduler/reader/proxy/aliases.h"
+#include "scheduler/sites/sites.h"
 #include "scheduler/state/networks.h"
 #include "scheduler/state/services/rollback.h"
 #include "services/proxy/reach.h"
@@ -70,6 +71,13 @@ int label_mistakes_check(const struct leader *lead, Conclave__Log__ServicePut *c
         return err->code;
     }
     return 0;
+}
+
+void label_references_try(const struct leader *lead, struct sites *sites, const Conclave__Log__ServicePut *put) {
+    const Conclave__Services__Spec *current = running_site(lead->state, put->name);
+    struct reference_trials trials = {0};
+    if (current) proxy_references_list_unknown(lead, put->name, put->spec, current, &trials);
+    sites_try_references(sites, put->name, &trials);
 }
 
 void label_notes_add(const struct leader *lead, const Conclave__Log__ServicePut *put, struct volume_notes *ret) {

@@ -109,7 +109,7 @@ static bool files_lack(const struct leader *lead, struct proxy_files *files, str
 static struct proxy_span file_name_of(const struct proxy_field *field, struct proxy_span item) {
     const char *at = memchr(item.at, '@', item.len);
     const struct proxy_span none = {0}, name = {item.at, at ? (size_t)(at - item.at) : item.len};
-    if (field->type != TYPE_SERVICE && field->type != TYPE_MIDDLEWARE && field->type != TYPE_OPTIONS) return none;
+    if (!proxy_is_reference(field) && field->type != TYPE_OPTIONS) return none;
     if (at ? !proxy_word_among(at, item.len - name.len, FILE_SUFFIX) : field->type != TYPE_OPTIONS) return none;
     if (field->type == TYPE_OPTIONS && proxy_word_among(name.at, name.len, "default")) return none;
     return memchr(name.at, ':', name.len) || !strncmp(name.at, OWN_PREFIX, strlen(OWN_PREFIX)) ? none : name;
@@ -131,14 +131,33 @@ struct search {
     struct proxy_files files;
     struct proxy_set running;
     unsigned names;
+    const char *service;
+    struct reference_trials *unknown; /* or NULL */
 };
+
+/* Only an HTTP twin can tell that it was rejected before a connection reaches it, and it has no TCP objects. */
+static void unknown_add(struct search *search, const struct proxy_setting *s, struct proxy_span name) {
+    struct reference_trials *list = search->unknown;
+    struct reference_trial trial = {.kind = s->field->type == TYPE_SERVICE ? REFERENCE_SERVICE : REFERENCE_MIDDLEWARE};
+    if (s->field->type == TYPE_OPTIONS)
+        trial.kind = s->label.kind == PROXY_ROUTER ? REFERENCE_TLS_OPTIONS : REFERENCE_TRANSPORT;
+    if (*s->label.protocol != 'h' && trial.kind != REFERENCE_TLS_OPTIONS) return;
+    if (s->field->type == TYPE_ROUTER || list->count == REFERENCE_TRIALS_MAX || name.len >= sizeof trial.name) return;
+    memcpy(trial.name, name.at, name.len);
+    (void)snprintf(trial.service, sizeof trial.service, "%s", search->service);
+    for (size_t i = 0; i < list->count; i++)
+        if (!memcmp(&list->items[i], &trial, sizeof trial)) return;
+    list->items[list->count++] = trial;
+}
 
 static bool object_find_missing(struct search *search, const struct proxy_object *object, char ret[PROXY_NOTE_BYTES]) {
     for (const struct proxy_setting *s = object->settings; s; s = s->next) {
         for (struct proxy_span item = {0}; proxy_item_next(s->field, s->label.value, &item);) {
             const struct proxy_span name = file_name_of(s->field, item);
             if (!name.len || search->names++ >= NAMES_MAX || set_refers_to(&search->running, name)) continue;
-            if (!files_lack(search->lead, &search->files, name)) continue;
+            const bool is_missing = files_lack(search->lead, &search->files, name);
+            if (search->unknown && search->files.state == FILES_UNKNOWN) unknown_add(search, s, name);
+            if (!is_missing) continue;
             (void)snprintf(ret, PROXY_NOTE_BYTES,
                            "the label %.70s refers to %.*s, which the proxy's files lack: correct it, or update the "
                            "proxy first",
@@ -149,9 +168,7 @@ static bool object_find_missing(struct search *search, const struct proxy_object
     return false;
 }
 
-bool proxy_reference_find_missing(const struct leader *lead, const Spec *spec, const Spec *running,
-                                  char ret[PROXY_NOTE_BYTES]) {
-    struct search search = {.lead = lead};
+static bool search_run(struct search search, const Spec *spec, const Spec *running, char ret[PROXY_NOTE_BYTES]) {
     struct proxy_set set;
     bool found = false;
     if (!spec_is_proxied(spec) || spec_is_cluster_proxy(spec)) return false;
@@ -169,4 +186,15 @@ bool proxy_reference_find_missing(const struct leader *lead, const Spec *spec, c
     proxy_set_done(&search.running);
     proxy_set_done(&set);
     return found;
+}
+
+bool proxy_reference_find_missing(const struct leader *lead, const Spec *spec, const Spec *running,
+                                  char ret[PROXY_NOTE_BYTES]) {
+    return search_run((struct search){.lead = lead}, spec, running, ret);
+}
+
+void proxy_references_list_unknown(const struct leader *lead, const char *service, const Spec *spec,
+                                   const Spec *running, struct reference_trials *ret) {
+    char unused[PROXY_NOTE_BYTES];
+    (void)search_run((struct search){.lead = lead, .service = service, .unknown = ret}, spec, running, unused);
 }

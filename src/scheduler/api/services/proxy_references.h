@@ -6,6 +6,7 @@
 #define CONCLAVE_SCHEDULER_API_SERVICES_PROXY_REFERENCES_H
 
 #include "scheduler/node/leader.h"
+#include "scheduler/reader/proxy/reference_trials.h"
 #include "scheduler/state/services/services.h"
 #include "services/proxy/label_set.h"
 
@@ -13,5 +14,8 @@
  * replaces, only a new reference counts, and none of a new router. */
 bool proxy_reference_find_missing(const struct leader *lead, const Conclave__Services__Spec *spec,
                                   const Conclave__Services__Spec *running, char ret[PROXY_NOTE_BYTES]);
+/* Lists the references of those that count, if only the running proxy can tell whether they are defined. */
+void proxy_references_list_unknown(const struct leader *lead, const char *service, const Conclave__Services__Spec *spec,
+                                   const Conclave__Services__Spec *running, struct reference_trials *ret);
 
 #endif

@@ -350,6 +350,7 @@ static void propose(const struct call *call, struct change *c, const struct comm
     c->port_unoffered = put && host_ports_unoffered(call->lead->state, put->spec);
     if (c->port_unoffered) fixed_port_note(call->lead->state, put->spec, &c->notes);
     if (put) confinement_note(call->lead->state, put, &c->notes);
+    if (put && c->dry_run) label_references_try(call->lead, call->parts->sites, put);
     if (put) label_notes_add(call->lead, put, &c->notes);
     if (put) client_rules_warn(call->lead->state, put->spec, &c->warnings);
     if (put) left_volumes_warn(call, put, &c->warnings);

@@ -3,13 +3,16 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "conclave/sites.pb-c.h"
 #include "scheduler/api/handlers.h"
 #include "scheduler/api/sites/site_calls.h"
+#include "scheduler/reader/proxy/twins.h"
 #include "scheduler/sites/order_policy.h"
 #include "scheduler/state/sight.h"
 
 #define ROWS_MAX        2000
+#define ROUTERS_SHOWN   100
 #define NAMES_SHOWN     100
 #define TOKEN_BYTES_MAX 128
 
@@ -166,6 +169,42 @@ static bool is_asked_for(const struct listing *l, const struct site_entry *site,
     return verdict.code != NULL;
 }
 
+/* `router` is NULL if the leader has not planned its check yet. */
+static void router_check_add(const struct listing *l, Conclave__Sites__Sites *out, const char *name,
+                             const struct router_entry *router, bool is_planned) {
+    if (out->n_router_checks == ROUTERS_SHOWN || (router && router->was_loaded && !router->rejected_ms)) return;
+    Conclave__Sites__RouterCheck *row = out->router_checks[out->n_router_checks++] = NEW(l, router_check);
+    row->name = (char *)name;
+    row->has_planned = row->planned = is_planned;
+    row->has_rejected_ms_ago = router && router->rejected_ms;
+    if (router && router->rejected_ms) row->rejected_ms_ago = clock_mono_ms() - router->rejected_ms;
+}
+
+/* Nothing is listed if no result can be expected, so that clients do not wait for one. */
+static void router_checks_fill(const struct listing *l, Conclave__Sites__Sites *out) {
+    const struct site_context *c = l->context;
+    const struct sites *sites = l->call->parts->sites;
+    const struct reference_trials *trials = sites_trials(sites);
+    const struct service *service = state_service_by_name(c->lead->state, l->call->args->service);
+    bool can_check = false;
+    for (const struct proxy_host *h = c->hosts; h < c->hosts + c->host_count; h++)
+        can_check |= h->address && (!h->is_checked || h->answers_twins);
+    if (!can_check || !service || !service->counts.ready ||
+        !caller_sees_role(l->call->caller, service_role(c->lead->state, service)))
+        return;
+    out->router_checks = memory(l, ROUTERS_SHOWN * sizeof(Conclave__Sites__RouterCheck *));
+    for (const struct reference_trial *t = trials->items; t < trials->items + trials->count; t++)
+        if (!strcmp(t->service, service->name))
+            router_check_add(l, out, t->name, router_table_find(&c->routers, trial_id(t)), true);
+    if (!sites_have_read(sites, service)) {
+        router_check_add(l, out, "", NULL, false);
+        return;
+    }
+    for (const struct router_entry *r = c->routers.entries; r < c->routers.entries + c->routers.count; r++)
+        if (!r->planned->rejected && !strcmp(r->planned->service, service->name))
+            router_check_add(l, out, r->planned->name, r, false);
+}
+
 static void note_append(const struct listing *l, Row *row, const char *text) {
     char *note = memory(l, (row->note ? strlen(row->note) + strlen("; ") : 0) + strlen(text));
     (void)stpcpy(row->note ? stpcpy(stpcpy(note, row->note), "; ") : note, text);
@@ -194,6 +233,7 @@ void serve_list_sites(struct call *call) {
     }
     out.has_left_out = out.left_out > 0;
     out.proxy = proxy_row(&l);
+    if (*a->service) router_checks_fill(&l, &out);
     char outdated[OUTDATED_HOSTS_BYTES];
     if (sites_outdated_hosts(call->parts->sites, caller_may(call->caller, RIGHT_VIEW), outdated))
         out.outdated = outdated;

@@ -26,6 +26,7 @@ struct router_reading {
     bool is_redundant; /* it is only on the entry point that redirects to HTTPS, where another router has its names */
     bool yields;       /* its alias would take requests from a router that works without one */
     bool is_simple;    /* the caller sets it, from router_is_simple */
+    uint64_t digest;   /* the caller sets it, from site_digest */
     const char *resolver; /* replaces that of its labels, or NULL */
 };
 

@@ -191,6 +191,19 @@ static void on_router(void *ctx, const struct service *service, const struct pro
     router_append(p, router, &route, has_site);
 }
 
+/* A trial is not `serving`, so its rejection raises no alert. */
+static void trials_append(struct planner *p, const struct reference_trials *trials) {
+    for (const struct reference_trial *t = trials->items; t < trials->items + trials->count; t++) {
+        Conclave__SiteWork__Plan plan = CONCLAVE__SITE_WORK__PLAN__INIT;
+        Conclave__SiteWork__Plan__Router out = CONCLAVE__SITE_WORK__PLAN__ROUTER__INIT, *list = &out;
+        out.id = trial_id(t);
+        out.name = out.service = out.role = (char *)"";
+        plan.routers = &list;
+        plan.n_routers = 1;
+        (void)protobuf_print(&plan.base, p->out);
+    }
+}
+
 void proxy_plan_write(struct json_writer *w, const struct question *q, const struct view *view) {
     const struct service *proxy = state_cluster_proxy(view->state);
     struct planner p = {.state = view->state, .out = w->out};
@@ -200,7 +213,9 @@ void proxy_plan_write(struct json_writer *w, const struct question *q, const str
     proxy_profile_read(state_version(view->state, proxy->version)->parsed, &p.aliases.profile);
     buf_init(&file, PROXY_FILE_BYTES_MAX);
     buf_init(&p.domains, PROXY_FILE_BYTES_MAX);
-    traefik_file_write(q, view, &(struct traefik_file){&p.aliases, on_router, &p}, &file);
+    traefik_file_write(q, view, &(struct traefik_file){&p.aliases, on_router, &p, &plan.marker}, &file);
+    plan.has_marker = true;
+    trials_append(&p, &q->trials);
     plan.role_over_limit = (char *)p.role_over_limit;
     plan.has_file = true;
     plan.file = (ProtobufCBinaryData){file.len, file.data};

@@ -7,6 +7,7 @@
 
 #include "services/spec/proxy_labels.h"
 
+#define HOUR_MS             UINT64_C(3600000)
 #define ENTRY_POINT_METRICS "conclavestats" /* Only the agent can reach it, so it is not for routers. */
 
 const struct service *state_cluster_proxy(const struct state *state) {
@@ -64,6 +65,14 @@ const struct entry_point *profile_entry_point(const struct proxy_profile *p, str
     for (const struct entry_point *e = p->entry_points; e < p->entry_points + p->entry_point_count; e++)
         if (strlen(e->name) == name.len && !memcmp(e->name, name.at, name.len)) return e;
     return NULL;
+}
+
+/* Let's Encrypt allows five failures for a name in an hour, and pauses a name that fails often for months. */
+uint64_t resolver_round_wall_ms(uint64_t deployed_wall_ms, uint64_t now_wall_ms) {
+    uint64_t length_ms = 6 * HOUR_MS;
+    if (now_wall_ms < deployed_wall_ms + 24 * HOUR_MS) length_ms = HOUR_MS;
+    if (now_wall_ms < deployed_wall_ms + HOUR_MS) length_ms = HOUR_MS / 3;
+    return now_wall_ms - now_wall_ms % length_ms;
 }
 
 bool profile_has_resolver(const struct proxy_profile *p, const char *name) {

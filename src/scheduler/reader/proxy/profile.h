@@ -32,5 +32,8 @@ const struct service *state_cluster_proxy(const struct state *state);
 void proxy_profile_read(const Conclave__Services__Spec *spec, struct proxy_profile *ret);
 const struct entry_point *profile_entry_point(const struct proxy_profile *p, struct proxy_span name); /* or NULL */
 bool profile_has_resolver(const struct proxy_profile *p, const char *name);
+/* Returns when the current round of a polling proxy's certificate requests began. Each master computes it alone, so
+ * the rounds are fixed by the clock. They get longer with the time since a site was last deployed. */
+uint64_t resolver_round_wall_ms(uint64_t deployed_wall_ms, uint64_t now_wall_ms);
 
 #endif

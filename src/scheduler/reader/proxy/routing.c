@@ -26,6 +26,7 @@ struct object_verdict {
     enum fate fate;
     uint32_t height, size; /* of the tree of what it refers to */
     char *entry_points;    /* see site_entry_points; empty if none remains */
+    uint64_t digest;       /* see site_digest */
 };
 
 /* ---- what is found once ---- */
@@ -271,12 +272,16 @@ static enum fate inner_judge(struct routing *r, struct object_verdict *outer, st
     const struct object_verdict *inner = verdict_of(site, object);
     if (fate != FATE_SERVED) return fate;
     outer->size += inner->size;
+    outer->digest += inner->digest;
     if (inner->height >= outer->height) outer->height = inner->height + 1;
     return outer->size > OBJECTS_MAX || outer->height > HEIGHT_MAX ? FATE_OPEN : FATE_SERVED;
 }
 
 static enum fate setting_judge(struct routing *r, struct site *site, const struct proxy_setting *setting,
                                struct object_verdict *verdict, unsigned depth) {
+    const uint64_t label[] = {hash64_of(setting->key, strlen(setting->key)),
+                              hash64_of(setting->label.value, strlen(setting->label.value))};
+    verdict->digest += hash64_of(label, sizeof label);
     if (setting->field->type == TYPE_RULE) return hosts_pass(r, site, setting) ? FATE_SERVED : FATE_LOST;
     for (struct proxy_span item = {0}; proxy_item_next(setting->field, setting->label.value, &item);) {
         if (proxy_is_address(setting->field) && !address_passes(r, site, setting, item)) return FATE_LOST;
@@ -292,7 +297,7 @@ static enum fate setting_judge(struct routing *r, struct site *site, const struc
 
 /* FATE_OPEN: its tree is too high or too large. That is not kept, since the objects on the way may be small. */
 static enum fate object_judge(struct routing *r, struct site *site, const struct proxy_object *object, unsigned depth) {
-    struct object_verdict verdict = {FATE_SERVED, 1, 1, NULL};
+    struct object_verdict verdict = {FATE_SERVED, 1, 1, NULL, 0};
     if (verdict_of(site, object)->fate != FATE_OPEN) return verdict_of(site, object)->fate;
     if (depth > HEIGHT_MAX) return FATE_OPEN;
     if (object->faulty || proxy_set_cost(&site->set) == COSTS_ALL ||
@@ -406,6 +411,10 @@ bool site_serves(const struct site *site, const struct proxy_object *object) {
     if (entry_points && !*entry_points) return false;
     return verdict_of(site, object)->fate == FATE_SERVED &&
            (object->label.kind != PROXY_ROUTER || site_has_routes(site));
+}
+
+uint64_t site_digest(const struct site *site, const struct proxy_object *object) {
+    return verdict_of(site, object)->digest;
 }
 
 /* ---- what Traefik gets ---- */

@@ -47,6 +47,8 @@ bool routing_has_lost(struct routing *r, const struct site *site, const char *ho
 /* False: a fault costs it all its routers. */
 bool site_has_routes(const struct site *site);
 bool site_serves(const struct site *site, const struct proxy_object *object);
+/* Returns a hash of the labels of an object that is served, and of all objects that it refers to. */
+uint64_t site_digest(const struct site *site, const struct proxy_object *object);
 /* Adds the URLs of the routers that are served. */
 void site_urls_add(const struct site *site, struct proxy_urls *urls);
 /* Returns the entry points that remain to a router after other stacks have taken some, or NULL if it has all. */

@@ -10,6 +10,7 @@
 #include <strings.h>
 
 #include "base/array.h"
+#include "base/clock.h"
 #include "scheduler/reader/proxy/handover.h"
 #include "scheduler/reader/proxy/routing.h"
 #include "scheduler/reader/proxy/twins.h"
@@ -33,8 +34,10 @@
 #define READY     "conclave-ready"
 #define UNROUTED  "conclave-unrouted"
 #define LOADED    "conclave-loaded"
+#define ROUND     "conclave-certificate-round"
 #define TWIN      "conclave-twin"
 
+#define TWIN_NAME_BYTES  (sizeof TWIN + 20)
 #define TWIN_PRIORITY    "4611686018427387906"
 #define NO_TWIN_PRIORITY "4611686018427387905"
 
@@ -67,6 +70,7 @@ struct settings {
     const struct traefik_file *file; /* NULL for the HTTP provider */
     bool manages;                  /* the proxy reads that file, so it gets aliases, retries and addresses of copies */
     const struct aliases *aliases; /* NULL unless the configuration is for the cluster's own proxy */
+    uint64_t twin_sum;             /* of the IDs of all twins; 0: there is none */
 };
 
 /* ---- from labels to settings ---- */
@@ -303,8 +307,9 @@ static void fallback_add(struct settings *s, const char *name, const char *entry
 static void check_objects_add(struct settings *s) {
     static const char site_check[] = "Header(`User-Agent`,`" SITE_CHECK_USER_AGENT "`)", lowest[] = "-2147483648";
     responder_add(s, UNROUTED, SITE_UNROUTED_LOCATION);
-    responder_add(s, LOADED, "conclave:loaded");
-    fallback_add(s, TWIN "-missing", ENTRY_POINT_HTTPS, "Method(`" TWIN_METHOD "`)", NO_TWIN_PRIORITY);
+    responder_add(s, LOADED, TWIN_LOADED_LOCATION);
+    fallback_add(s, TWIN "-missing", ENTRY_POINT_HTTPS,
+                 "Method(`" TWIN_METHOD "`) && !PathPrefix(`" TWIN_BARE_PATH "`)", NO_TWIN_PRIORITY);
     if (!s->manages) return;
     fallback_add(s, UNROUTED "-" ENTRY_POINT_HTTP, ENTRY_POINT_HTTP, site_check, lowest);
     fallback_add(s, UNROUTED "-" ENTRY_POINT_HTTPS, ENTRY_POINT_HTTPS, site_check, lowest);
@@ -319,14 +324,21 @@ static void reference_print(struct settings *s, const char *name) {
 }
 
 /* Its own TLS setting keeps a twin from inheriting the certificate resolver of the entry point. */
-static void twin_add(struct settings *s, uint64_t id) {
-    const struct proxy_object *router = s->object;
-    const char *protocol = router->label.protocol, *middlewares = proxy_object_value(router, "middlewares");
-    char name[sizeof TWIN + 20];
-    (void)snprintf(name, sizeof name, TWIN "-" TWIN_ID_FORMAT, id);
+static void twin_begin(struct settings *s, const char *protocol, uint64_t id, char name[TWIN_NAME_BYTES]) {
+    (void)snprintf(name, TWIN_NAME_BYTES, TWIN "-" TWIN_ID_FORMAT, id);
     own_setting_add(s, protocol, "routers", name, "entryPoints", ENTRY_POINT_HTTPS, &list_of_names);
     own_setting_add(s, protocol, "routers", name, "priority", TWIN_PRIORITY, NULL);
     own_setting_add(s, protocol, "routers", name, "tls", "true", NULL);
+}
+
+static void twin_add(struct settings *s, uint64_t id) {
+    const struct proxy_object *router = s->object;
+    const char *protocol = router->label.protocol, *middlewares = proxy_object_value(router, "middlewares");
+    char name[TWIN_NAME_BYTES];
+    twin_begin(s, protocol, id, name);
+    if (*protocol == 'h')
+        own_setting_add(s, protocol, "routers", name, "tls" STEP "options", proxy_object_value(router, "tls.options"),
+                        NULL);
     own_setting_add(s, protocol, "routers", name, "ruleSyntax", proxy_object_value(router, "ruleSyntax"), NULL);
     twin_rule_print(router, id, &s->text);
     own_setting_add(s, protocol, "routers", name, "rule", text_take(s), NULL);
@@ -344,6 +356,43 @@ static void twin_add(struct settings *s, uint64_t id) {
                         &list_of_names);
 }
 
+/* Adds a twin that depends on one reference, or without a trial on nothing. */
+static void lone_twin_add(struct settings *s, uint64_t id, const struct reference_trial *trial) {
+    const char *middlewares = LOADED, *service = "noop@internal", *reference = NULL;
+    const bool has_options = trial && trial->kind == REFERENCE_TLS_OPTIONS;
+    char name[TWIN_NAME_BYTES];
+    twin_begin(s, "http", id, name);
+    check_rule_print(id, has_options, &s->text);
+    own_setting_add(s, "http", "routers", name, "rule", text_take(s), NULL);
+    if (trial) {
+        (void)buf_printf(&s->text, "%s%s@file", trial->kind == REFERENCE_MIDDLEWARE ? LOADED "," : "", trial->name);
+        reference = text_take(s);
+    }
+    if (has_options) own_setting_add(s, "http", "routers", name, "tls" STEP "options", reference, NULL);
+    if (trial && trial->kind == REFERENCE_MIDDLEWARE) middlewares = reference;
+    if (trial && trial->kind == REFERENCE_SERVICE) service = reference;
+    if (trial && trial->kind == REFERENCE_TRANSPORT) {
+        service = arena_strndup(&s->arena, name, strlen(name));
+        own_setting_add(s, "http", "services", name, "loadBalancer" STEP "serversTransport", reference, NULL);
+        own_setting_add(s, "http", "services", name, "loadBalancer" STEP "servers" STEP "[0]" STEP "url",
+                        "http://unused" TWIN_DOMAIN, NULL);
+    }
+    own_setting_add(s, "http", "routers", name, "middlewares", middlewares, &list_of_names);
+    own_setting_add(s, "http", "routers", name, "service", service, NULL);
+}
+
+/* A twin is also missing until the proxy has loaded it. The marker tells that from a rejection. */
+static void lone_twins_add(struct settings *s) {
+    const struct reference_trials *trials = &s->question->trials;
+    for (size_t i = 0; s->manages && i < trials->count; i++) {
+        lone_twin_add(s, trial_id(&trials->items[i]), &trials->items[i]);
+        s->twin_sum += trial_id(&trials->items[i]);
+    }
+    const uint64_t marker = s->twin_sum ? hash64_of(&s->twin_sum, sizeof s->twin_sum) | 1 : 0;
+    if (marker) lone_twin_add(s, marker, NULL);
+    if (s->file) *s->file->ret_marker = marker;
+}
+
 /* ---- one service ---- */
 
 static void object_add(struct settings *s) {
@@ -353,7 +402,9 @@ static void object_add(struct settings *s) {
         struct router_reading reading;
         aliases_read(s->aliases, s->site, s->object, &reading);
         reading.is_simple = router_is_simple(&s->site->set, s->object);
+        reading.digest = site_digest(s->site, s->object);
         const uint64_t twin = twin_id(&s->aliases->profile, s->service->name, s->object, &reading);
+        s->twin_sum += twin;
         if (s->file) s->file->on_router(s->file->ctx, s->service, s->object, &reading);
         if (twin && (s->manages || !s->file)) twin_add(s, twin);
         if (s->manages) router_adapt(s, &reading);
@@ -447,6 +498,17 @@ static bool has_labels(const struct state *state, const struct service *service)
     return !service->removed && spec_is_proxied(state_version(state, service->version)->parsed);
 }
 
+/* Traefik requests a missing certificate again only when its configuration changes, so an unused middleware does. */
+static void resolver_round_add(struct settings *s) {
+    uint64_t deployed_wall_ms = 0;
+    for (const struct service *service = NULL; (service = question_service_after(s->question, s->state, service));) {
+        const uint64_t created_wall_ms = state_version(s->state, service->version)->created_wall_ms;
+        if (has_labels(s->state, service) && created_wall_ms > deployed_wall_ms) deployed_wall_ms = created_wall_ms;
+    }
+    (void)buf_printf(&s->text, "conclave:%" PRIu64, resolver_round_wall_ms(deployed_wall_ms, clock_wall_ms()));
+    responder_add(s, ROUND, text_take(s));
+}
+
 static void configuration_write(struct json_writer *w, const struct question *q, const struct view *view,
                                 const struct traefik_file *file, struct aliases *aliases) {
     struct settings s = {
@@ -464,6 +526,7 @@ static void configuration_write(struct json_writer *w, const struct question *q,
         if (has_labels(view->state, service)) aliases_add(aliases, routing_site(&s.routing, service));
     if (s.manages) own_objects_add(&s);
     if (aliases) check_objects_add(&s);
+    if (aliases && !file && aliases->profile.resolver_count) resolver_round_add(&s);
     for (const struct service *service = NULL;
          view_goes_on(view, w) && (service = question_service_after(q, view->state, service));) {
         if (!has_labels(view->state, service)) continue;
@@ -472,6 +535,7 @@ static void configuration_write(struct json_writer *w, const struct question *q,
         copies_find(&s, service);
         site_add(&s);
     }
+    if (aliases && profile_has_twins(&aliases->profile)) lone_twins_add(&s);
     if (s.arena.error) view_fail(w);
     if (s.count && (!file || s.manages)) {
         qsort(s.items, s.count, sizeof *s.items, setting_order);

@@ -18,6 +18,7 @@ struct traefik_file {
     void (*on_router)(void *ctx, const struct service *service, const struct proxy_object *router,
                       const struct router_reading *reading);
     void *ctx;
+    uint64_t *ret_marker; /* the ID of the twin that only a proxy with all current twins has, or 0 */
 };
 
 /* Appends the routes of the cluster's own proxy (wire/overlay/proxy_file.h), which are empty if it polls. */

@@ -59,9 +59,25 @@ uint64_t twin_id(const struct proxy_profile *profile, const char *service, const
     if (!profile_has_twins(profile) || reading->is_redundant || reading->is_simple) return 0;
     uint64_t id = hash_add((uint8_t)*router->label.protocol, service, strlen(service));
     id = hash_add(id, router->label.name, router->label.name_len);
-    for (const struct proxy_setting *s = router->settings; s; s = s->next)
-        id = hash_add(id, s->label.value, strlen(s->label.value));
-    return id | 1;
+    return (id + reading->digest) | 1;
+}
+
+uint64_t trial_id(const struct reference_trial *trial) {
+    return hash64_of(trial, sizeof *trial) | 1;
+}
+
+/* Traefik accepts TLS options only on a router with a host name. The check does not request that name, because the
+ * options may refuse its handshake. */
+static void check_rule_begin(uint64_t id, bool has_tls_options, struct buf *ret) {
+    (void)buf_printf(
+        ret, "Method(`" TWIN_METHOD "`) && (Path(`/" TWIN_ID_FORMAT "`) || Path(`" TWIN_BARE_PATH TWIN_ID_FORMAT "`)",
+        id, id);
+    if (has_tls_options) (void)buf_printf(ret, " || Host(`" TWIN_ID_FORMAT TWIN_DOMAIN "`)", id);
+}
+
+void check_rule_print(uint64_t id, bool has_tls_options, struct buf *ret) {
+    check_rule_begin(id, has_tls_options, ret);
+    (void)buf_append_byte(ret, ')');
 }
 
 /* Traefik takes the host names of a rule for TLS options, passthrough and orders, even where they cannot match. A twin
@@ -80,7 +96,8 @@ static void hostless_rule_print(const struct proxy_object *router, const char *r
 /* The router's own rule is in a branch that never matches. For a visitor's request, only the first matcher runs. */
 void twin_rule_print(const struct proxy_object *router, uint64_t id, struct buf *ret) {
     if (*router->label.protocol == 'h') {
-        (void)buf_printf(ret, "Method(`" TWIN_METHOD "`) && (Path(`/" TWIN_ID_FORMAT "`) || Method(`GET`) && (", id);
+        check_rule_begin(id, proxy_object_value(router, "tls.options") != NULL, ret);
+        (void)buf_append_str(ret, " || Method(`GET`) && (");
         hostless_rule_print(router, "Method", ret);
     } else {
         (void)buf_printf(ret, "HostSNI(`" TWIN_ID_FORMAT TWIN_DOMAIN "`) && (ALPN(`http/1.1`) || (", id);
