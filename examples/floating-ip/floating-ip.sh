@@ -495,7 +495,7 @@ hook_stop() {
 
 address_renew() {
     : >"$run/holds"
-    ip address replace "$FLOATING_IP/32" dev "$interface" valid_lft $lifetime_s preferred_lft $lifetime_s
+    ip address replace "$FLOATING_IP/32" dev "$interface" valid_lft "$lifetime_s" preferred_lft "$lifetime_s"
 }
 
 address_hold() {
