@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 void scratch_remove(struct scratch *scratch) {
     CHECK(scratch->lock_fd >= 0 && strstr(scratch->path, "/" SCRATCH_PREFIX));

@@ -12,7 +12,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define LISTING_MAX      (16u << 20)
 #define TIMEOUT_MS       20000

@@ -8,7 +8,7 @@
 #include "backup/digest.h"
 #include "base/array.h"
 #include "base/number.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 
 #define PLAIN_CHARACTERS  "abcdefghijklmnopqrstuvwxyz0123456789-"
 #define NAME_CHARACTERS   PLAIN_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZ._"

@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 
 static char *trim(char *text) {
     while (isspace((unsigned char)*text))

@@ -8,7 +8,7 @@
 
 #include "base/ipv4.h"
 #include "base/log.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 
 #define CHECK_MS       900
 #define MISMATCHES_MAX 3 /* A network manager may remove and add addresses in several steps. */

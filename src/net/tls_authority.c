@@ -15,7 +15,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/rng.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "net/address.h"
 #include "net/tls_private.h"
 

@@ -10,7 +10,7 @@
 #include <openssl/x509v3.h>
 
 #include "base/clock.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 
 #define PATH_BYTES 4096
 

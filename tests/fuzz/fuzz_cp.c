@@ -11,7 +11,7 @@
 
 #include "agent/volumes/copier/cp.h"
 #include "base/check.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 enum { BLOCK = 512, CHECKSUM_AT = 148, CHECKSUM_BYTES = 8, MAGIC_AT = 257 };
 

@@ -15,7 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "conclave/link.pb-c.h"
 #include "mesos/v1/mesos.pb-c.h"
 #include "wire/arena.h"

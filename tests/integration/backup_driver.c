@@ -10,7 +10,7 @@
 #include "backup/worker_main.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "wire/json.h"
 
 #define RENEWAL_MS 50

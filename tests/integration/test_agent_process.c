@@ -14,7 +14,7 @@
 
 #include "agent/store/task_dir.h"
 #include "agent_fake_master.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "scheduler/state/obligations.h"
 
 static struct fake_master master;

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "agent/store/admission.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "scheduler/agents/twin_verdict.h"
 
 #define LOCAL_ADDRESS          "127.0.0.1"

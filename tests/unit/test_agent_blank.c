@@ -10,7 +10,7 @@
 
 #include "agent/store/blank.h"
 #include "agent/store/task_dir.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define FIRST "containers/f/1.0.0"
 #define NEXT  "containers/f/2.0.0"

@@ -12,7 +12,7 @@
 
 #include "agent/host/systemd_scope.h"
 #include "agent/host/tasks_scope.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 static char root[64];
 

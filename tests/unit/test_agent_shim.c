@@ -28,7 +28,7 @@
 #include "agent/host/shim_image.h"
 #include "agent/host/spawn.h"
 #include "agent/store/task_dir.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define WAIT_ROUNDS 1000 /* of 10 ms */
 

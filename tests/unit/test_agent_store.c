@@ -19,7 +19,7 @@
 #include "agent/host/strays.h"
 #include "agent/store/task_dir.h"
 #include "agent/store/task_table.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 static char work[64];
 static struct err err;

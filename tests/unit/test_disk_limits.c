@@ -11,7 +11,7 @@
 
 #include "agent/lifecycle/disk_limits.h"
 #include "../lib/resources_of.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define FILES 30000 /* more than one piece of work */
 

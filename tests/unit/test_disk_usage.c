@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "agent/common/disk_usage.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define GB (1ull << 30)
 #define MB (1ull << 20)

@@ -9,7 +9,7 @@
 #include "agent/lifecycle/host_watch.h"
 #include "agent/task/supervisor.h"
 #include "base/clock.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 static unsigned changes;
 

@@ -9,7 +9,7 @@
 #include "agent/common/cache_files.h"
 #include "agent/common/preparer.h"
 #include "agent/engine/image_holds.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define MINUTE 60000ull
 #define HOUR   (60 * MINUTE)

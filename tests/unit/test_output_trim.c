@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "agent/shim/output_trim.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define KEEP (64u << 10)
 

@@ -15,7 +15,7 @@
 #include "agent/host/strays.h"
 #include "agent/store/task_dir.h"
 #include "../lib/launch_order.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 static char work[64];
 static struct store store;

@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "agent/history/router_counters.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "history_samples.h"
 
 #define T0   HISTORY_EPOCH_S

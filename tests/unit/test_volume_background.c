@@ -10,7 +10,7 @@
 
 #include "agent/common/disk_usage.h"
 #include "agent/volumes/volumes.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define MINUTE_US  UINT64_C(60000000)
 #define FILE_BYTES (1 << 20)

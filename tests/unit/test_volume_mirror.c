@@ -15,7 +15,7 @@
 #include "agent/volumes/copier/tar.h"
 #include "agent/volumes/copier/tree_copy.h"
 #include "base/rng.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define TAR "tar --sort=name --xattrs --pax-option=delete=atime,delete=ctime,exthdr.name=x -cf - -C"
 #define MB  (1 << 20)

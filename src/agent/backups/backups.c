@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/lease.h"
 #include "base/log.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "wire/protobuf.h"
 
 #define FRAME(name) CONCLAVE__LINK__FRAME_TYPE__##name

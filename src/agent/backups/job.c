@@ -28,7 +28,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "wire/pushed_image.h"
 
 #define KIND(name)      CONCLAVE__BACKUP_LINK__ORDER__KIND__##name

@@ -21,7 +21,7 @@
 #include "base/array.h"
 #include "base/rng.h"
 #include "base/text_file.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define PULLS_DIRECTORY CACHE_DIRECTORY "/pulls"
 

@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "net/tls_paths.h"
 #include "wire/arena.h"
 #include "wire/protobuf.h"

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/array.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "wire/task_labels.h"
 
 #define PARENT "/run/conclave-proxies"

@@ -20,7 +20,7 @@
 #include "agent/common/sealed.h"
 #include "base/clock.h"
 #include "base/text_file.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define TURN_NAME     "turn %u" /* It has a lock, and no entry. */
 #define DISCARDED     "~"       /* follows the key in the name of a damaged entry, which keeps the lock of that key */

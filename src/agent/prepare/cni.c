@@ -27,7 +27,7 @@
 #include "agent/network/kernel/forwards.h"
 #include "base/clock.h"
 #include "base/text_file.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 
 #define CONFIG_BYTES  (1u << 20)
 #define INTERFACE     "eth0"

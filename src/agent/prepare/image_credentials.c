@@ -19,7 +19,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/saved_text.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 
 #define CREDENTIALS_BYTES (512u << 10)
 #define USER_SETTINGS     ".config/containers"

@@ -10,7 +10,7 @@
 #include "agent/common/architecture.h"
 #include "agent/prepare/image_pull.h"
 #include "base/clock.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define ORIGIN "origin" /* a link to the file or directory */
 

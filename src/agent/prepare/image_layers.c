@@ -20,7 +20,7 @@
 #include "agent/prepare/image_stack.h"
 #include "agent/prepare/image_store.h"
 #include "agent/prepare/tool.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define NEW           "new" /* the directory of the new entries */
 #define UNPACKERS_MAX 2

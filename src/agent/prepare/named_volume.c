@@ -21,7 +21,7 @@
 #include "agent/volumes/disk/replica_place.h"
 #include "agent/volumes/disk/restore_intent.h"
 #include "base/text_file.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define WAIT_MS 20
 

@@ -47,7 +47,7 @@
 #include "agent/common/sealed.h"
 #include "agent/shim/shim.h"
 #include "base/text_file.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "wire/container_values.h"
 #include "wire/task_labels.h"
 

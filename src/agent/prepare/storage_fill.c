@@ -14,7 +14,7 @@
 #include "agent/common/mount_calls.h"
 #include "agent/prepare/paths.h"
 #include "agent/prepare/tool.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define SEED  ".conclave-seed"
 #define DRAFT SEED "-" /* and the container's id */

@@ -7,7 +7,7 @@
 #include "agent/replicas/kernel.h"
 #include "agent/replicas/replicas_private.h"
 #include "base/log.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define TICK_MS      200
 #define IDLE_TICK_MS 3000 /* without sides */

@@ -9,7 +9,7 @@
 
 #include "agent/replicas/replicas_private.h"
 #include "base/log.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define TRIES    25 /* The killed users need a moment to let go of the device. */
 #define PAUSE_MS 200

@@ -15,7 +15,7 @@
 #include "agent/common/preparer.h"
 #include "agent/store/removal.h"
 #include "agent/store/task_dir.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define PATH_BYTES 48
 #define TASK       "task" /* stands for the id of the next one */

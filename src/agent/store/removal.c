@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "agent/common/crash_point.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 /* The first of the container's tasks; "" if it has none. */
 static void task_find(int work_fd, const char *path, char *ret, size_t size) {

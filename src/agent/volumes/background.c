@@ -19,7 +19,7 @@
 #include "agent/volumes/volumes_private.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define MEASURE_MS      3000 /* between two measurements of a volume, at least */
 #define SLICE_US        100000

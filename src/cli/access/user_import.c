@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "cli/access/commands.h"
 #include "cli/access/user.h"
 #include "scheduler/state/principals.h"

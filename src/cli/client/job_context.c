@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "wire/secrets/job_identity.h"
 
 static bool line_read(const char *path, char *ret, size_t size) {

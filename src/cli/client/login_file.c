@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "net/detected_address.h"
 #include "net/ports.h"
 #include "net/tls.h"

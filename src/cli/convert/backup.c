@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "cli/convert/convert.h"
 #include "cli/convert/helper_run.h"
 #include "cli/log/old_log.h"

@@ -22,7 +22,7 @@
 #include "agent/common/sealed.h"
 #include "agent/store/store.h"
 #include "base/check.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "cli/convert/convert.h"
 #include "cli/convert/helper_run.h"
 #include "cli/convert/old_agent_files.h"

@@ -16,7 +16,7 @@
 #include "agent/lifecycle/network_release.h"
 #include "base/clock.h"
 #include "base/text_file.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "cli/access/user.h"
 #include "cli/client/client.h"
 #include "cli/client/connection.h"

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "net/ports.h"
 
 int dev_directory_free(const struct dev_cluster *c, struct err *err) {

@@ -15,7 +15,7 @@
 #include "base/hash.h"
 #include "base/rng.h"
 #include "base/text_file.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "cli/image/words.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/program.h"

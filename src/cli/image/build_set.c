@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "cli/image/build_job.h"
 #include "cli/image/short_names.h"
 #include "cli/image/words.h"

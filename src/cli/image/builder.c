@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/array.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "cli/image/words.h"
 #include "cli/term/program.h"
 

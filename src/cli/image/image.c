@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/exit_status.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "cli/image/builder.h"
 #include "cli/image/push.h"
 #include "cli/term/interrupt.h"

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 
 #define VARIABLE   "CONTAINERS_REGISTRIES_CONF"
 #define SETTING    "unqualified-search-registries"

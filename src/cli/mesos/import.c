@@ -9,7 +9,7 @@
 
 #include "base/err_cause.h"
 #include "base/settings.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "cli/access/user_import.h"
 #include "cli/client/api.h"
 #include "cli/client/settings.h"

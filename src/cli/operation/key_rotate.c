@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "cli/operation/operation_client.h"
 #include "cli/service/stack_client.h"
 

@@ -13,7 +13,7 @@
 
 #include "base/array.h"
 #include "base/check.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "cli/proxy/proxy.h"
 #include "services/spec/authority.h"
 #include "services/spec/spec_networks.h"

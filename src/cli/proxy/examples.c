@@ -8,7 +8,7 @@
 
 #include "base/array.h"
 #include "base/check.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "cli/proxy/proxy.h"
 
 #define EXAMPLE_FILES(X)                                                                                               \

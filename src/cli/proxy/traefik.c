@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "cli/access/user.h"
 #include "cli/client/connection.h"
 #include "cli/cluster/survey.h"

@@ -4,7 +4,7 @@
 #include <limits.h>
 
 #include "base/check.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "cli/proxy/proxy.h"
 
 #define CONVERSION_UPDATES_MAX 5

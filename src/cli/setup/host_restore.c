@@ -12,7 +12,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/owner.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "cli/backup/incarnation.h"
 #include "cli/backup/rehearsal.h"
 #include "cli/backup/secret_key.h"

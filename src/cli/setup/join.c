@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/owner.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "cli/client/api.h"
 #include "cli/client/ca_fetch.h"
 #include "cli/setup/commands.h"

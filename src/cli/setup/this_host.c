@@ -17,7 +17,7 @@
 #include "base/domain_name.h"
 #include "base/hex.h"
 #include "base/number.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "cli/client/api.h"
 #include "cli/client/connection.h"
 #include "cli/setup/unit.h"

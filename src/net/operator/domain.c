@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "wire/legacy_json.h"
 
 #define JSON_BYTES  4096

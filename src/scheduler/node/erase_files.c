@@ -13,7 +13,7 @@
 
 #include "backup/scratch.h"
 #include "base/log.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "consensus/log/archive.h"
 #include "consensus/log/aside.h"
 #include "consensus/log/disk_file.h"

@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "base/hex.h"
 #include "base/rng.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "scheduler/state/batches/batches.h"
 
 #define NONCE_BYTES 12

@@ -17,7 +17,7 @@
 #include "backup/scratch.h"
 #include "backup/subprocess.h"
 #include "base/check.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "scheduler/sites/worker.h"
 #include "scheduler/sites/x509.h"
 #include "scheduler/state/sites/certificates.h"

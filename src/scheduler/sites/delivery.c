@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "net/address.h"
 #include "scheduler/agents/proxy_receipts.h"
 #include "scheduler/sites/probes.h"

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/exit_status.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 
 #define SCRIPT_PATH HOST_STEP_STATE_DIR "/step.sh"
 

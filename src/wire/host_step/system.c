@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/text_file.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 #include "wire/host_step/runner.h"
 
 #define HELPER_LINK "/etc/systemd/system/paths.target.wants/" HOST_HELPER_UNIT

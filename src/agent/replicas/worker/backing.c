@@ -21,7 +21,7 @@
 #include "agent/volumes/disk/directories.h"
 #include "agent/volumes/disk/loop_device.h"
 #include "base/text_file.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define BLANK    ".blank"
 #define MEBIBYTE (UINT64_C(1) << 20)

@@ -24,7 +24,7 @@
 #include "base/clock.h"
 #include "base/descriptors.h"
 #include "base/err_cause.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 #include "conclave/point_link.pb-c.h"
 
 #define FAILURE(name) CONCLAVE__POINT_LINK__PROGRESS__FAILURE__##name

@@ -12,7 +12,7 @@
 #include "agent/volumes/copier/mirror_private.h"
 #include "agent/volumes/copier/protocol.h"
 #include "base/check.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define PATCH_MIN_BYTES    (1 << 20) /* a smaller file is copied again when it changes */
 #define SPACE_CREDIT_BYTES (8u << 20)

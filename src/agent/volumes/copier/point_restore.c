@@ -16,7 +16,7 @@
 #include "agent/volumes/disk/directories.h"
 #include "agent/volumes/disk/replica_place.h"
 #include "base/err_cause.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 #define SPARE_BYTES  (256u << 10) /* in a replica, for its notes and extent trees */
 #define SPARE_INODES 32

@@ -14,7 +14,7 @@
 #include "base/descriptors.h"
 #include "base/map.h"
 #include "base/rng.h"
-#include "base/tree.h"
+#include "base/files/tree.h"
 
 static const struct tree_path top = {.name = "."};
 

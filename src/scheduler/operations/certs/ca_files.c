@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 
 #define CA_LIFETIME_S (INT64_C(3650) * 86400)
 #define PEM_BEGIN     "-----BEGIN CERTIFICATE-----"

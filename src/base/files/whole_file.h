@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Small text files that are read and replaced as a whole: configuration, certificates, keys. */
-#ifndef CONCLAVE_BASE_WHOLE_FILE_H
-#define CONCLAVE_BASE_WHOLE_FILE_H
+#ifndef CONCLAVE_BASE_FILES_WHOLE_FILE_H
+#define CONCLAVE_BASE_FILES_WHOLE_FILE_H
 
 #include <stddef.h>
 #include <sys/types.h>

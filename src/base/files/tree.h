@@ -2,8 +2,8 @@
  * Removes a directory that a hostile task has filled. Symbolic links are unlinked and never followed; depth and open
  * files are bounded. What is mounted below it is never entered, because that is other people's data. This holds for
  * bind mounts of the same file system too. */
-#ifndef CONCLAVE_BASE_TREE_H
-#define CONCLAVE_BASE_TREE_H
+#ifndef CONCLAVE_BASE_FILES_TREE_H
+#define CONCLAVE_BASE_FILES_TREE_H
 
 #include "base/err.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "base/whole_file.h"
+#include "base/files/whole_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
