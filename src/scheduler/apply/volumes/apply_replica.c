@@ -11,7 +11,6 @@
 
 #define REPLICA_WANTED_LEVEL 5
 
-/* Returns the record, touched, at its next epoch. */
 /* Records the primary of the epoch that ends. A full list loses its oldest entry. */
 static void primary_remember(const struct state *state, struct volume *v) {
     uint8_t list[PRIMARY_LIST_MAX * PRIMARY_ENTRY_BYTES];
@@ -24,6 +23,7 @@ static void primary_remember(const struct state *state, struct volume *v) {
     bytes_set(&v->primaries, list, kept + PRIMARY_ENTRY_BYTES);
 }
 
+/* Returns the record, touched, at its next epoch. */
 static struct volume *epoch_raise(struct apply *a, const struct volume *found) {
     struct volume *v = volume_change(a->state, found);
     uint64_t first = (uint64_t)a->state->incarnation << EPOCH_BITS;
