@@ -204,6 +204,7 @@ struct model {
         bool forked;                  /* the masters acted on an outdated record before any side could contradict it */
         struct rows written;          /* every acknowledged row of every history that no operator has discarded */
         const struct host *discarded; /* the side that an operator chose against, until it has stopped writing */
+        bool with_memory;             /* so the log positions of the lost history prove nothing */
     } master_rollbacks;
 };
 

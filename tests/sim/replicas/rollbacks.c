@@ -13,7 +13,8 @@ __typeof__(timeline_removed_epoch) __real_timeline_removed_epoch, __wrap_timelin
 __typeof__(volume_is_disputed) __real_volume_is_disputed, __wrap_volume_is_disputed;
 
 bool __wrap_timeline_lacks(const struct state *state, struct timeline_position position) {
-    return model.bug != BUG_POSITION_IGNORED && __real_timeline_lacks(state, position);
+    return model.bug != BUG_POSITION_IGNORED && !model.master_rollbacks.with_memory &&
+           __real_timeline_lacks(state, position);
 }
 
 uint64_t __wrap_timeline_removed_epoch(const struct state *state, const uint8_t mark[16]) {

@@ -215,8 +215,8 @@ static void options_differ(void) {
 }
 
 /* The masters forget that the secondary went stale, and promote it while the primary is off. When the primary returns,
- * its epoch is lower than theirs. Its data must survive before and after the operator raises the feature level. */
-static void rollback_forks_the_volume(void) {
+ * its epoch is lower than theirs. */
+static void volume_fork(void) {
     model.master_rollbacks.enabled = true;
     masters_back_up();
     secondary->cut_ms = secondary->unheard_ms = model.now_ms + 20000;
@@ -224,6 +224,17 @@ static void rollback_forks_the_volume(void) {
     host_power_cut(primary, model.now_ms + 30000);
     masters_roll_back();
     run(PATIENCE_MS);
+}
+
+static void rollback_with_memory_forks_the_volume(void) {
+    model.master_rollbacks.with_memory = true;
+    volume_fork();
+    expect(model.master_rollbacks.forked && the_volume()->unconfirmed, "forked_volume_waits");
+}
+
+/* The former primary's data must survive before and after the operator raises the feature level. */
+static void rollback_forks_the_volume(void) {
+    volume_fork();
     /* At level 4, a restart from a later snapshot makes the masters forget the term that proves the loss. */
     leader_change(model.now_ms);
     masters_back_up();
@@ -295,7 +306,8 @@ const char *scenes_run(enum bug bug) {
                                            rollback_forks_the_volume,
                                            grows_whatever_ails_the_secondary,
                                            secondary_returns_without_room,
-                                           moved_secondary_stays_until_the_sync};
+                                           moved_secondary_stays_until_the_sync,
+                                           rollback_with_memory_forks_the_volume};
     const char *traced = getenv("SCENE");
     for (size_t i = 0; i < ARRAY_SIZE(scenes); i++) {
         uint32_t level = scenes[i] == rollback_forks_the_volume ? REPLICA_CARE_LEVEL : STATE_LEVEL_MAX;

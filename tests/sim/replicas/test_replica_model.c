@@ -94,19 +94,6 @@ static void rolled_back_masters_delete_no_last_copy(void **unused) {
     assert_int_equal(red, 0);
 }
 
-/* Positions prove nothing if the leader's memory was rolled back too. Even seeds have the latest feature level. */
-static void no_last_copy_depends_on_a_position(void **unused) {
-    unsigned red = 0;
-    (void)unused;
-    for (uint64_t seed = (first_seed + 3) / 4 * 4; seed <= last_seed; seed += 4) {
-        const char *broken = rollback_seed_run(seed, BUG_POSITION_IGNORED, first_seed == last_seed);
-        if (!broken || !strcmp(broken, "liveness")) continue; /* A replica without a record may stay unknown. */
-        print_error("rollback seed %" PRIu64 " breaks %s without positions\n", seed, broken);
-        red++;
-    }
-    assert_int_equal(red, 0);
-}
-
 static void every_seed_keeps_every_write_and_heals(void **unused) {
     unsigned swaps = 0, alone = 0, waits = 0, secondaries = 0, restores = 0, red = 0;
     unsigned rollbacks = 0, clones = 0, verifies = 0, choices = 0, excused = 0, lone_resizes = 0, regroups = 0;
@@ -159,8 +146,7 @@ static void each_planted_bug_breaks_an_invariant(void **unused) {
 
 int main(int argc, char **argv) {
     const struct CMUnitTest seeds[] = {cmocka_unit_test(every_seed_keeps_every_write_and_heals),
-                                       cmocka_unit_test(rolled_back_masters_delete_no_last_copy),
-                                       cmocka_unit_test(no_last_copy_depends_on_a_position)};
+                                       cmocka_unit_test(rolled_back_masters_delete_no_last_copy)};
     const struct CMUnitTest bugs[] = {cmocka_unit_test(each_planted_bug_breaks_an_invariant)};
     if (argc > 1) {
         first_seed = strtoull(argv[1], NULL, 10);
