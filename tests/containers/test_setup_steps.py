@@ -74,7 +74,6 @@ def test_only_a_setup_step_stays_finished(site, level):
         "always": exiting(restart="always"),
     }
     others = {"app": needing(*steps), "client": needing(*servers, "db"), "db": exiting("httpd -p 8000", restart="no")}
-    others["app"]["deploy"] = {"replicas": 1}  # Compose has this key too.
     site.up(steps | servers | others, "-d", volumes=VOLUMES)
     site.task("client")
     site.sh("app", "touch /data/exit")
@@ -89,8 +88,7 @@ def test_only_a_setup_step_stays_finished(site, level):
 
 def test_a_worker_in_a_file_for_swarm_restarts(site, level):
     project(f"swarm{level}", {})
-    app = needing("worker") | {"deploy": {"update_config": {"monitor": "0s"}}}
-    site.up({"worker": exiting(), "app": app}, "-d", volumes=VOLUMES)
+    site.up({"worker": exiting(), "app": needing("worker") | {"deploy": {"replicas": 1}}}, "-d", volumes=VOLUMES)
     site.sh("app", "touch /data/exit")
     await_restarts(site, "worker", 1)
 

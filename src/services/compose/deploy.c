@@ -69,11 +69,11 @@ void stack_failure_action_read(struct stack_reader *r, const struct tree_item *i
         stack_same_read(r, item);
 }
 
-/* Whether `deploy` has a key besides those in `ignored`. Such keys show that the file was written for Swarm. */
-static bool has_swarm_keys(const struct tree_item *definition, const char *ignored) {
+/* Compose takes `resources` from that group too, but any other key there shows that the file was written for Swarm. */
+static bool has_swarm_keys(const struct tree_item *definition) {
     const struct tree_item *deploy = stack_find(definition, "deploy");
     for (const struct tree_item *item = deploy ? deploy->value->first : NULL; item; item = item->next)
-        if (item->key && !stack_is_among(item->key, ignored) && stack_find(deploy, item->key)) return true;
+        if (item->key && strcmp(item->key, "resources") != 0 && stack_find(deploy, item->key)) return true;
     return false;
 }
 
@@ -88,20 +88,19 @@ static bool is_needed_healthy(const struct stack_reader *r) {
     return false;
 }
 
-/* Files for Compose also scale a service with `replicas`, so that key says nothing about the other services. */
 static bool may_be_setup_step(const struct stack_reader *r) {
     if (stack_find(r->definition, RESOURCES_PORTS_KEY) || stack_find(r->definition, "expose")) return false;
     for (const struct tree_item *other = r->stack->defined->first; other; other = other->next)
-        if (has_swarm_keys(other, "|resources|replicas|")) return false;
+        if (has_swarm_keys(other)) return false;
     return true;
 }
 
 void stack_restart_imply(struct stack_reader *r) {
     if (r->spec->restart || r->spec->schedule || r->spec->global) return;
-    bool is_swarm = has_swarm_keys(r->definition, "|resources|");
+    bool is_swarm = has_swarm_keys(r->definition);
     if (!is_swarm && !(is_needed_healthy(r) && stack_cluster(r) && stack_corrects(r))) return;
     /* Without a condition, the masters restart a server but not a setup step (setup_steps.h). */
-    if (is_swarm || !may_be_setup_step(r))
+    if (!may_be_setup_step(r))
         r->service->restart_implied = stack_set(r, r->definition, "deploy.restart_policy.condition", "any");
     /* A policy that follows from other services is marked, so that it can outlast them (cli/service/derived_keys.c).
      * The mark requires feature level 4, and therefore so does the policy. */
