@@ -505,6 +505,179 @@ static struct made upgrade_from_level_4(struct draw *draw, const struct state *s
 #include "cluster_op_random.h"
 #include "deployment_random.h"
 #include "key_random.h"
+#include "scheduler/state/services/service_steps.h"
+
+/* Sets the level 6 fields of a restore or an eviction that the generators leave out. */
+static void level_6_flags_set(struct rng *rng, Conclave__Log__Command *command) {
+    const bool on = below(rng, 2);
+    if (command->volume_restore) command->volume_restore->has_evict = command->volume_restore->evict = on;
+    if (command->volume_recover) command->volume_recover->has_evict = command->volume_recover->evict = on;
+    if (command->stack_rollback) command->stack_rollback->has_evict = command->stack_rollback->evict = on;
+    if (command->recovery_begin) command->recovery_begin->has_evict = command->recovery_begin->evict = on;
+    if (command->backup_target_set)
+        command->backup_target_set->has_pulled_images = command->backup_target_set->pulled_images = on;
+    for (size_t i = 0; command->role_set && i < command->role_set->n_roles; i++)
+        command->role_set->roles[i]->has_elastic = command->role_set->roles[i]->elastic = on;
+    for (size_t i = 0; command->backup_inventory && i < command->backup_inventory->n_pins; i++) {
+        command->backup_inventory->pins[i]->has_held_ms = on;
+        command->backup_inventory->pins[i]->held_ms = 60000;
+    }
+}
+
+/* Packs the command with the level 6 texts and lists that the generators leave out. It changes only its own copies. */
+static struct made level_6_values_add(Conclave__Log__Command command) {
+    Conclave__Log__VolumeJobStep step;
+    Conclave__Log__ImagePut image;
+    Conclave__Log__TaskEvict eviction;
+    Conclave__Log__BatchChange change;
+    uint32_t first_item = 0;
+    if (command.volume_job_step) {
+        step = *command.volume_job_step;
+        step.reused_images = &first_item;
+        step.n_reused_images = 1;
+        command.volume_job_step = &step;
+    } else if (command.image_put) {
+        image = *command.image_put;
+        image.source = (char *)"app:1";
+        command.image_put = &image;
+    } else if (command.task_evict) {
+        eviction = *command.task_evict;
+        eviction.for_share = eviction.tasks;
+        eviction.n_for_share = eviction.n_tasks;
+        command.task_evict = &eviction;
+    } else if (command.batch_change) {
+        change = *command.batch_change;
+        change.by_job = (char *)"batch-1.1.1";
+        command.batch_change = &change;
+    }
+    return make_packed(&command);
+}
+
+static struct made with_level_6_fields(struct rng *rng, const struct state *state, struct made made) {
+    Conclave__Log__Command *command = conclave__log__command__unpack(NULL, made.len, made.data);
+    if (command && state_config(state)->level >= 6) {
+        level_6_flags_set(rng, command);
+        made = below(rng, 2) ? level_6_values_add(*command) : make_packed(command);
+    }
+    if (command) conclave__log__command__free_unpacked(command, NULL);
+    return made;
+}
+
+static struct made backups_with_level_6_fields(struct draw *draw, const struct state *state) {
+    return with_level_6_fields(draw->ctx, state, backups_with_recoveries(draw, state));
+}
+
+static struct made batches_with_level_6_fields(struct draw *draw, const struct state *state) {
+    const bool of_roles = state_leader(state)->index && below(draw->ctx, 8) == 0;
+    return with_level_6_fields(draw->ctx, state, of_roles ? role_random(draw, state) : batch_random(draw, state));
+}
+
+/* Deploys the cluster's proxy, which gets its routes from the agents. */
+static struct made certificates_with_a_proxy(struct draw *draw, const struct state *state) {
+    static char *networks[] = {(char *)"proxy_default"};
+    Conclave__Services__Spec spec = CONCLAVE__SERVICES__SPEC__INIT;
+    if (!state_leader(state)->index || below(draw->ctx, 64))
+        return below(draw->ctx, 2) ? certificate_random(draw, state) : network_random(draw, state);
+    spec.image = (char *)"traefik:3";
+    spec.stack = (char *)"proxy";
+    spec.stack_service = (char *)"traefik";
+    spec.networks = networks;
+    spec.n_networks = 1;
+    spec.has_all_networks = spec.all_networks = spec.has_global = spec.global = true;
+    spec.proxy = (char *)(below(draw->ctx, 2) ? "routes" : "certificates");
+    return MAKE(service_put, .name = (char *)"proxy-traefik", .spec = &spec);
+}
+
+/* Reports a replica in the trash, and then undoes its removal, which reuses the image. */
+static struct made trash_with_replicas(struct draw *draw, const struct state *state) {
+    static uint8_t mark[16] = {1};
+    const struct agent *agent = state_agent_next(state, 0);
+    if (!state_leader(state)->index) return network_random(draw, state);
+    if (!agent || below(draw->ctx, 4) == 0) return point_random(draw, state);
+    Conclave__Points__Point point = CONCLAVE__POINTS__POINT__INIT, *points = &point;
+    Conclave__Points__Origin origin = CONCLAVE__POINTS__ORIGIN__INIT;
+    const uint64_t id = state_applied_index(state) + 1;
+    const struct point *known = point_of_name_after(state, "*", "scrap", NULL);
+    if (agent->capabilities != UINT32_MAX)
+        return MAKE(agent_inventory, .agent = agent->number, .registered = agent->registered,
+                    .capabilities = UINT32_MAX);
+    const struct volume *volume = state_volume_at(state, "*", "scrap", agent->uuid);
+    const struct volume_job *job = volume ? state_volume_job(state, volume->restore_job) : NULL;
+    uint64_t epoch = volume ? volume_job_epoch(volume) : 0;
+    uint32_t item = 0;
+    if (job)
+        return MAKE(volume_job_step, .job = job->id, .phase = job->phase, .what = VOLUME_JOB_STEP(ADVANCE),
+                    .epochs = &epoch, .n_epochs = 1, .reused_images = &item, .n_reused_images = 1);
+    if (known) return MAKE(volume_restore, .job = id, .point = known->id);
+    origin.has_replicated_bytes = point.has_mark = true;
+    origin.replicated_bytes = 64u << 20;
+    point.id = point.wall_ms = id;
+    point.kind = POINT_KIND(TRASH);
+    point.cause = POINT_CAUSE(REMOVAL);
+    point.role = (char *)"*";
+    point.volume = (char *)"scrap";
+    point.mark = (ProtobufCBinaryData){sizeof mark, mark};
+    point.origin = &origin;
+    return MAKE(point_inventory, .agent = agent->number, .registered = agent->registered, .found = &points,
+                .n_found = 1);
+}
+
+/* Adds the leader's findings about a dead primary, and the restore points of replicated volumes. */
+static struct made replicas_with_dead_primaries(struct draw *draw, const struct state *state) {
+    const struct volume *volume = state_replicated_after(state, NULL);
+    if (volume && below(draw->ctx, 32) == 0)
+        return MAKE(replica_step, .volume = volume->number, .epoch = volume->epoch, .what = REPLICA_STEP(PROGRESS),
+                    .has_unusable = true, .unusable = below(draw->ctx, 16));
+    if (volume && below(draw->ctx, 32) == 0)
+        return MAKE(volume_choose, .volume = volume->number, .has_secondary = true, .secondary = true,
+                    .has_failed_epoch = true, .failed_epoch = volume->epoch - below(draw->ctx, 2));
+    if (!state_leader(state)->index || below(draw->ctx, 2)) return replicas_with_growth(draw, state);
+    return with_level_6_fields(draw->ctx, state, point_random(draw, state));
+}
+
+/* Prefers the commands that advance a service, because almost any fault ends an update. */
+static struct made progress_draw(struct draw *draw, const struct state *state) {
+    for (unsigned attempt = 0;; attempt++) {
+        const struct made made = service_random(draw, state);
+        Conclave__Log__Command *c = conclave__log__command__unpack(NULL, made.len, made.data);
+        const uint32_t reported = c && c->task_report ? c->task_report->state : TASK_FAILED;
+        const bool advances =
+            reported == TASK_RUNNING || reported == TASK_KILLED || (c && (c->service_step || c->accept));
+        if (c) conclave__log__command__free_unpacked(c, NULL);
+        if (advances || attempt == 32) return made;
+    }
+}
+
+/* Updates a service that has no update_config, so that its later copies take over early. */
+static struct made services_with_early_switches(struct draw *draw, const struct state *state) {
+    Conclave__Services__Spec spec = CONCLAVE__SERVICES__SPEC__INIT;
+    const struct service *web = state_service_by_name(state, "web");
+    const bool is_settled = web && web->phase == SERVICE_STEADY && web->counts.ready == web->count;
+    const struct slot *slot = slot_find(state, slot_may_switch);
+    draw->cluster_ms += 50; /* The first copy is monitored for seconds. */
+    if (slot && below(draw->ctx, 2)) {
+        const struct service *service = state_service(state, slot->service);
+        Conclave__Log__Step step = CONCLAVE__LOG__STEP__INIT, *steps = &step;
+        step.what = (char *)step_name(below(draw->ctx, 2) ? STEP_switch : STEP_switch_worker);
+        step.has_slot = true;
+        step.slot = slot->number;
+        return MAKE(service_step, .name = service->name, .revision = service->revision, .steps = &steps, .n_steps = 1);
+    }
+    if (!state_agent_next(state, 0) || below(draw->ctx, 64) == 0) return command_random(draw, state);
+    if (web && !is_settled) return progress_draw(draw, state);
+    spec.command = (char *)(below(draw->ctx, 2) ? "sleep 1" : "sleep 2");
+    return MAKE(service_put, .name = (char *)"web", .spec = &spec, .has_count = true, .count = 3);
+}
+
+/* Records that were stored at level 5 meet the rules of level 6. */
+static struct made upgrade_from_level_5(struct draw *draw, const struct state *state) {
+    Conclave__Log__Config config = CONCLAVE__LOG__CONFIG__INIT;
+    config.has_level = true;
+    config.level = state_leader(state)->index ? 6 : 5;
+    if (!state_leader(state)->index) return make_leader_seeded(1, "0123456789abcdef", &config);
+    if (state_config(state)->level == 5 && state_applied_index(state) >= RAISE_INDEX) return make_config(&config);
+    return below(draw->ctx, 2) ? key_random(draw, state) : backups_with_level_6_fields(draw, state);
+}
 #endif
 
 /* Most histories are short, because in a long one all agents are given up sooner or later. */
@@ -549,14 +722,20 @@ static const struct subject {
 #if STATE_LEVEL_MAX >= 6
     {cluster_op_random, 4, 3000},
     {key_random, 2, 3000},
-    {certificate_random, 2, 2000},
+    {certificates_with_a_proxy, 2, 2000},
     {deployment_random, 2, 3000},
+    {backups_with_level_6_fields, 4, 3000},
+    {batches_with_level_6_fields, 4, 1000},
+    {replicas_with_dead_primaries, 3, 2000},
+    {trash_with_replicas, 4, 200},
+    {services_with_early_switches, 4, 800},
+    {upgrade_from_level_5, 2, 3000},
 #endif
 };
 
 #define SUBJECTS (sizeof subjects / sizeof *subjects)
 /* The last ones, which must cover the newest level on their own. */
-#define NEWEST_SUBJECTS (STATE_LEVEL_MAX >= 6 ? 4 : 7)
+#define NEWEST_SUBJECTS (STATE_LEVEL_MAX >= 6 ? 10 : 7)
 
 static void snapshot_put(enum log_item_kind kind, const struct state *state) {
     struct buf bytes;
@@ -565,6 +744,15 @@ static void snapshot_put(enum log_item_kind kind, const struct state *state) {
     item_put(kind, bytes.data, bytes.len);
     buf_done(&bytes);
 }
+
+#if STATE_LEVEL_MAX >= 5
+static bool is_restored_halfway(const struct subject *subject) {
+#if STATE_LEVEL_MAX >= 6
+    if (subject->next == backups_with_level_6_fields) return true;
+#endif
+    return subject->next == backups_with_recoveries;
+}
+#endif
 
 static void history_put(const struct subject *subject, uint64_t seed) {
     static struct outcome outcome;
@@ -585,7 +773,7 @@ static void history_put(const struct subject *subject, uint64_t seed) {
         if (index % HASH_EVERY == 0) item_put(ITEM_HASH, hash, 32);
         if (index % SNAPSHOT_EVERY == 0 || index == subject->commands) snapshot_put(ITEM_SNAPSHOT, state);
 #if STATE_LEVEL_MAX >= 5
-        if (subject->next == backups_with_recoveries && index == subject->commands / 2) {
+        if (is_restored_halfway(subject) && index == subject->commands / 2) {
             state_begin_incarnation(state, state_incarnation(state) + 1, index);
             snapshot_put(ITEM_RESTORE, state);
         }

@@ -35,9 +35,9 @@ static const struct added_field {
 } added_fields[] = {LEVEL_FIELDS(FIELD_LEVEL)};
 #define ADDED_FIELDS (sizeof added_fields / sizeof *added_fields)
 
-/* The last kind of record that each released level has. */
-static const unsigned last_record[] = {
-    [1] = RECORD_END, [2] = RECORD_BATCH_NOTE, [3] = RECORD_NOTICE, [4] = RECORD_PULLED_TAG, [5] = RECORD_DRILL};
+/* The last kind of record that each level has. */
+static const unsigned last_record[] = {[1] = RECORD_END,        [2] = RECORD_BATCH_NOTE, [3] = RECORD_NOTICE,
+                                       [4] = RECORD_PULLED_TAG, [5] = RECORD_DRILL,      [6] = RECORD_EARLIER_BACKUPS};
 
 struct reading {
     struct world world;
@@ -45,6 +45,7 @@ struct reading {
     unsigned history;
     bool accepted[COMMAND_TYPES], stored[RECORD_LAST + 1]; /* the types of commands, and the kinds in snapshots */
     bool displaced, failed_back;                           /* level 4 gave these meanings to existing steps */
+    bool raised_to[STATE_LEVEL_MAX + 1];                   /* from the level below, after the history's beginning */
     bool field_accepted[ADDED_FIELDS];
     uint64_t commands, hashes, snapshots;
     uint64_t with_volumes, with_drained, with_unreachable; /* positions with such records */
@@ -87,11 +88,13 @@ static void accepted_note(struct reading *r, const struct command *command) {
 
 static void command_take(struct reading *r, uint8_t *data, size_t len) {
     struct world *w = &r->world;
+    const uint32_t level = state_leader(w->state)->index ? state_config(w->state)->level : 0;
     if (world_try(w, (struct made){data + 1, len - 1})) fail_msg(WHERE "%s", WHERE_OF(r), w->err.text);
     if (w->outcome->code != data[0])
         fail_msg(WHERE "the outcome is %d (%s), and was %d in the release", WHERE_OF(r), w->outcome->code,
                  w->outcome->reason, data[0]);
     r->commands++;
+    if (level && state_config(w->state)->level == level + 1) r->raised_to[level + 1] = true;
     if (data[0] != OUTCOME_OK && data[0] != OUTCOME_NO_CHANGE) return;
     const struct command *command;
     assert_int_equal(command_batch_add(r->decoder, data + 1, len - 1, &command, &w->err), 0);
@@ -188,7 +191,9 @@ static void coverage_check(const struct reading *r, const struct release *releas
             !r->field_accepted[i])
             fail_msg("no accepted command sets field %u of %s", added_fields[i].number, added_fields[i].type->name);
     if (level >= 4 && lowest <= 4) assert_true(r->displaced && r->failed_back);
+    if (level >= 3 && !r->raised_to[level]) fail_msg("no history of the log is raised from level %u", level - 1);
     assert_true(level < sizeof last_record / sizeof *last_record);
+    if (release->candidate) assert_int_equal(last_record[level], RECORD_LAST);
     for (unsigned kind = last_record[lowest - 1] + 1; kind <= last_record[level]; kind++)
         if (!r->stored[kind]) fail_msg("no snapshot of the log has a record of the kind %u", kind);
 }
