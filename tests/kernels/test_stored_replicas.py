@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """After a power cut, the disks of a release still have a replicated volume, its snapshot, and a replica in the trash.
+From feature level 6, they also have the mirrors of both restore points.
 
 As a program, `test_stored_replicas.py RELEASE` creates the archive with the binary that CONCLAVE_BIN names."""
 
@@ -17,6 +18,7 @@ from testbed.guests import Guests
 
 KIND = "replicas"
 FIRST_TASK = "app-db.1.1"
+CAUSES = "manual", "removal"  # Each of these restore points contains the name of its cause.
 
 
 def new_bed(where):
@@ -34,6 +36,24 @@ def up(bed):
     sides(bed)
 
 
+def has_mirrors(release):
+    return kept_site.levels()[release] >= 6
+
+
+def mirrors_await(bed):
+    def are_available():
+        rows = bed.json("volume", "history", VOLUME)["points"]
+        rows = [row for row in rows if row["cause"] in CAUSES]
+        return all([mirror["state"] for mirror in row.get("mirrors", [])] == ["available"] for row in rows)
+
+    until("both restore points have a mirror", are_available)
+
+
+def reserve_zero(machine):
+    """The reserve for trash entries consists of random bytes, which would make the archive many times larger."""
+    machine.run(f"find {machine.work_dir}/volumes -name '.reserve-*' -exec shred -n 0 -z {{}} +; sync")
+
+
 def keep(where, release):
     with new_bed(where) as bed:
         up(bed)
@@ -46,6 +66,10 @@ def keep(where, release):
         job(bed, "snapshot", VOLUME)
         write(bed, "current")
         sides(bed)
+        if has_mirrors(release):
+            mirrors_await(bed)
+        for machine in bed.machines:
+            reserve_zero(machine)
         bed.hosts.cluster.stop()
         for machine in bed.machines:
             machine.power_cut()
@@ -63,9 +87,14 @@ def test_the_volume_fails_over_and_each_point_is_restored(tmp_path, release):
         expect(bed, "current", primary)
         primary.power_cut()
         expect(bed, "current", secondary)
+        if has_mirrors(release):
+            [point] = points(bed, "manual")
+            job(bed, "restore", VOLUME, "--from", point)
+            expect(bed, "manual", secondary)
+            write(bed, "current")
         primary.power_on()
         sides(bed)
-        for cause in "manual", "removal":
+        for cause in CAUSES:
             [point] = points(bed, cause)
             job(bed, "restore", VOLUME, "--from", point)
             expect(bed, cause, sides(bed)[0])

@@ -11,11 +11,16 @@ TAR = ["tar", "--xattrs", "--xattrs-include=*", "--numeric-owner"]
 CLUSTER_ID = "5" * 32
 
 
-def releases() -> list[str]:
-    """Lists the releases from feature level 5 on, and the candidate. A test fails if one of them has no archive."""
+def levels() -> dict[str, int]:
+    """Returns the feature level of each release, and of the candidate."""
     tables = (KEPT.with_name(name).read_text() for name in ("releases.tsv", "candidate.tsv"))
     rows = [line.split("\t") for table in tables for line in table.splitlines() if not line.startswith("#")]
-    return [name for name, _, level, *_ in rows if int(level) >= 5]
+    return {name: int(level) for name, _, level, *_ in rows}
+
+
+def releases() -> list[str]:
+    """Lists those from feature level 5 on. A test fails if one of them has no archive."""
+    return [name for name, level in levels().items() if level >= 5]
 
 
 def use_fixed_id(cluster: Cluster) -> None:
@@ -27,7 +32,8 @@ def use_fixed_id(cluster: Cluster) -> None:
 
 def pack(where: pathlib.Path, release: str, kind: str, *arguments: str) -> None:
     archive = KEPT / f"{release}-{kind}.tar.xz"
-    subprocess.run([*TAR, "--sparse", "--exclude=spare-*", "-cJf", archive, "-C", where, *arguments], check=True)
+    unneeded = "--exclude=spare-*", "--exclude=.reserve-*"
+    subprocess.run([*TAR, "--sparse", *unneeded, "-cJf", archive, "-C", where, *arguments], check=True)
 
 
 def unpack(where: pathlib.Path, release: str, kind: str) -> None:

@@ -25,7 +25,7 @@ endforeach()
 conclave_test(test_random_log SOURCES test_random_log.c LIBS conclave_state_world)
 target_compile_definitions(test_random_log PRIVATE KEPT_DIR="${CMAKE_CURRENT_BINARY_DIR}" "RELEASES=${initialisers}")
 
-conclave_test(test_stored_drill SOURCES test_stored_drill.c LIBS conclave_agent_drills)
+conclave_test(test_stored_agent_files SOURCES test_stored_agent_files.c LIBS conclave_agent_drills conclave_agent_volumes)
 
 # For keep_random_log.sh. A release has this file too, so the name differs from that of the target that the script adds.
 add_executable(random_log_candidate EXCLUDE_FROM_ALL random_log_make.c)

@@ -5,7 +5,8 @@ With the version in candidate.tsv in place of COMMIT, it uses the program that C
 
 The archive has a master's directory (m1), an agent's (a1), a backup, an export, and in `told.json` what the release itself reads in
 them, and what it answered while it ran. `shop`, `depot`, `yard.json` and `vault.json` define stacks, and `admin.token` opens that
-cluster. `offsite` is its backup target, which `recovery.key` opens. stored_files.py is the test. Needs root."""
+cluster. `offsite` is its backup target, which `recovery.key` opens, and `keys` has further keys of the scene.
+stored_files.py is the test. Needs root."""
 import json
 import os
 import pathlib
@@ -20,6 +21,7 @@ from scene import HERE, ask, enclose_with_bridges, fill, finish  # it sets the p
 import releases
 from cluster import BINARY, wait_until
 from scene_level_5 import backup_make, fast_restic_use
+from scene_level_6 import keys_rotate, level_6_fill, level_6_finish, rotation_begin
 from scheduler_api import labels, subscribe_and_leave
 from secured import SecuredCluster
 
@@ -37,8 +39,9 @@ QUESTIONS = ["inspect shop-till", "inspect shop-front", "inspect team-app", "sec
 QUESTIONS_LEVEL_3 = ["inspect yard-keeper", "batch tasks sealed"]
 QUESTIONS_LEVEL_4 = ["inspect depot-clerk", "stack history depot"]
 QUESTIONS_LEVEL_5 = ["inspect vault-teller", "stack history vault", "batch tasks once"]
+QUESTIONS_LEVEL_6 = ["batch show badge", "role show team"]
 # The files that the scene of each level leaves beside the directories.
-SCENE_FILES = {"shop": 2, "yard.json": 3, "depot": 4, "vault.json": 5, "offsite": 5, "recovery.key": 5}
+SCENE_FILES = {"shop": 2, "yard.json": 3, "depot": 4, "vault.json": 5, "offsite": 5, "recovery.key": 5, "keys": 6}
 
 
 def candidates() -> list:
@@ -79,20 +82,29 @@ def files_make(cluster: SecuredCluster) -> dict:
     cluster.start()
     cluster.ready()
     fill(cluster, lease="10s")      # A cluster that opens these files on another machine waits for the lease to expire.
-    cluster.must("log", "export", str(where / "export"))
     level = cluster.status()["level"]
+    if level >= 6:
+        level_6_fill(cluster)
+    cluster.must("log", "export", str(where / "export"))
+    if level >= 6:
+        keys_rotate(cluster)
     if level >= 5:
         backup_make(cluster)
+    if level >= 6:
+        rotation_begin(cluster)
     archive_grow(cluster)
     cluster.must("snapshot", "save", str(where / "backup"))
     cluster.must("scale", "web", "3")
     questions = QUESTIONS + (QUESTIONS_LEVEL_3 if level >= 3 else []) + (QUESTIONS_LEVEL_4 if level >= 4 else [])
     questions += QUESTIONS_LEVEL_5 if level >= 5 else []
+    questions += QUESTIONS_LEVEL_6 if level >= 6 else []
     told = {"cluster_id": cluster.cluster_id, "agent_id": ask(cluster, "agent", "ls")[0]["id"],
             "answers": {line: ask(cluster, *line.split()) for line in questions}}
     if level >= 5:
         told["incidents"] = incidents_await(cluster)
         told["backups"] = ask(cluster, "backup", "ls")["backups"]
+    if level >= 6:
+        told |= level_6_finish(cluster)
     for node in master, agent:
         node.kill(15)
         node.reap()
@@ -103,6 +115,8 @@ def files_make(cluster: SecuredCluster) -> dict:
 def portable(where: pathlib.Path, entry: tarfile.TarInfo):
     """Leaves out what names this machine, and what has no content. A volume keeps the attribute by which its agent knows it."""
     if entry.name in ("a1/meta/machine", "a1/meta/groups", "a1/meta/mounts", "a1/meta/resolv.conf") or "spare-" in entry.name:
+        return None
+    if "/volumes/.reserve-" in entry.name:      # random bytes, which the agent writes again
         return None
     if entry.isdir() and STAMP in os.listxattr(where / entry.name):
         entry.pax_headers[STAMP] = os.getxattr(where / entry.name, STAMP).hex()

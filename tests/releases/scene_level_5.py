@@ -37,7 +37,8 @@ def target_mount(cluster: SecuredCluster) -> None:
     """Mounts the cluster's directory `offsite` at TARGET. The caller has a private /run."""
     for directory in TARGET, cluster.where / "offsite":
         directory.mkdir(exist_ok=True)
-    tool("mount", "--bind", str(cluster.where / "offsite"), str(TARGET))
+    if not TARGET.samefile(cluster.where / "offsite"):
+        tool("mount", "--bind", str(cluster.where / "offsite"), str(TARGET))
 
 
 def recovery_key_file(cluster: SecuredCluster) -> pathlib.Path:
@@ -57,10 +58,11 @@ def notes(cluster: SecuredCluster, volume: str, agent: str = "a*") -> list[str]:
 
 
 def point_await(cluster: SecuredCluster, kind: str) -> str:
-    """Returns the ID of the scene's restore point of this kind, which is the oldest one."""
+    """Returns the ID of the scene's restore point of this kind, which is the oldest one that needs no earlier key."""
 
     def listed() -> list[dict]:
         points = json.loads(cluster.must("volume", "history", "--json")).get("points", [])
+        points = [one for one in points if "key_generation" not in one]
         wanted = (kind, *POINTS[kind], "available")
         return [one for one in points if (one["kind"], one["volume"], one["cause"], one["state"]) == wanted]
 

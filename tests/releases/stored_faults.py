@@ -28,8 +28,14 @@ def new_bed(where):
     return bed
 
 
-def mount_disk(bed):
-    tool("mount", "-o", "loop", bed.where / "disk", bed.where / "mnt")
+def disks_of(release):
+    """Returns each disk's mount point. From level 6, the agent also guards a disk below a task's host path."""
+    return {"disk": "mnt"} | ({"inner": "mnt/inner"} if kept_site.levels()[release] >= 6 else {})
+
+
+def mount_disk(bed, disk, point):
+    (bed.where / point).mkdir(exist_ok=True)
+    tool("mount", "-o", "loop", bed.where / disk, bed.where / point)
 
 
 def repair_segment(bed):
@@ -47,13 +53,16 @@ def keep(release):
     bed = new_bed(isolate("releases_stored_faults"))
     points = crash_points.CrashPoints(bed.where / "crash-points")
     bed.agents[0].arguments[:0] = ["env", f"{crash_points.VARIABLE}={bed.where}/crash-points"]
-    tool("mkfs.ext4", "-q", bed.where / "disk", "2M")
-    mount_disk(bed)
+    disks = disks_of(release)
+    for disk, point in disks.items():
+        tool("mkfs.ext4", "-q", bed.where / disk, "2M")
+        mount_disk(bed, disk, point)
     with bed:
         db = SERVICE | {"command": "sleep infinity", "volumes": ["rows:/mnt"]}
         files = SERVICE | {"command": "sleep infinity", "volumes": [f"{bed.where}/mnt:/mnt"]}
         bed.up("app", {"services": {"db": db, "files": files}, "volumes": {"rows": {}}})
-        bed.shell("app-files", "echo disk >/mnt/note")
+        for disk, point in disks.items():
+            bed.shell("app-files", f"echo {disk} >/{point}/note")
         bed.shell("app-db", "echo snapshot >/mnt/note")
         bed.cli("volume", "snapshot", "app_rows")
         bed.shell("app-db", "echo replaced >/mnt/note")
@@ -62,9 +71,9 @@ def keep(release):
         bed.cli("volume", "restore", "app_rows", "--detach")
         assert points.reached.wait(PATIENCE)
     segment.write_bytes(damaged)  # A crash just after the repair's rename leaves this file.
-    tool("umount", bed.where / "mnt")
+    tool("umount", "--recursive", bed.where / "mnt")
     excluded = (f"--exclude={name}" for name in MACHINE_FILES)
-    kept_site.pack(bed.where, release, KIND, *excluded, "m1", "a1", "disk")
+    kept_site.pack(bed.where, release, KIND, *excluded, "m1", "a1", *disks)
 
 
 @pytest.fixture(scope="module")
@@ -75,18 +84,24 @@ def where():
 
 
 @pytest.fixture(scope="module", params=kept_site.releases())
-def bed(where, request):
+def release(request):
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def bed(where, release):
     made = new_bed(where)
-    kept_site.unpack(made.where, request.param, KIND)
+    kept_site.unpack(made.where, release, KIND)
     assert list(made.where.glob("a1/volumes/*/.app_rows/restoring")), "the archive has no interrupted restore"
     with made:
         yield made
-    made.where.rename(where / request.param)
+    made.where.rename(where / release)
 
 
-def alarms(bed):
+def is_missed(bed, point):
     status = bed.json("status", status=ANY)
-    return {one["code"] for one in status.get("alarms", []) + status.get("warnings", [])}
+    alarms = status.get("alarms", []) + status.get("warnings", [])
+    return any(one["code"] == "AGENT_MOUNT_MISSING" and f"{bed.where / point} " in one["text"] for one in alarms)
 
 
 def test_the_master_ignores_the_segment_that_a_repair_has_replaced(bed):
@@ -105,11 +120,13 @@ def test_the_restore_finishes_and_keeps_the_replaced_data(bed):
     assert bed.shell("app-db", "cat /mnt/note").stdout == "replaced\n"
 
 
-def test_a_task_waits_for_the_recorded_disk_and_recognizes_it(bed):
-    until("the disk is missed", lambda: "AGENT_MOUNT_MISSING" in alarms(bed))
-    mount_disk(bed)
+def test_a_task_waits_for_the_recorded_disk_and_recognizes_it(bed, release):
     try:
-        assert bed.shell("app-files", "cat /mnt/note").stdout == "disk\n"
+        for disk, point in disks_of(release).items():
+            until(f"{point} is missed", functools.partial(is_missed, bed, point))
+            mount_disk(bed, disk, point)
+        for disk, point in disks_of(release).items():
+            assert bed.shell("app-files", f"cat /{point}/note").stdout == f"{disk}\n"
         assert not list(bed.where.glob("a1/meta/mounts/notes/*.changed"))
     finally:
         tool("umount", "--lazy", bed.where / "mnt")

@@ -15,15 +15,17 @@ import tarfile
 from scene import HERE, ask, enclose_with_bridges, finish  # it sets the path for the others
 
 import releases
+import scene_level_6
 from certificates import Certificates
 from claims import check, equal, need_root, run
 from cluster import BINARY, wait_until
+from damaged_logs import BLOCK
 from keep_files import NET, STAMP, candidates, reading
 from offsite_restore import master_restore
 from scene_level_2 import LINES, greetings, stack_file
 from scene_level_3 import level_3_use
 from scene_level_4 import level_4_use
-from scene_level_5 import backup_use, level_5_use, notes, recovery_key_file, target_mount
+from scene_level_5 import backup_use, fast_restic_use, level_5_use, notes, recovery_key_file, target_mount
 from secured import SecuredCluster, run_directory
 
 
@@ -293,7 +295,57 @@ class StoredAtLevel5(StoredAtLevel4):
         wait_until("the pushed image", 60, lambda: "a2" in ask(cluster, "image", "ls")[0].get("machines", []), pause=0.1)
 
 
-BY_LEVEL = {1: Stored, 2: StoredAtLevel2, 3: StoredAtLevel3, 4: StoredAtLevel4, 5: StoredAtLevel5}
+class StoredAtLevel6(StoredAtLevel5):
+    """The further claims about a release whose scene has what level 6 added."""
+
+    _SERVICES = [*StoredAtLevel5._SERVICES, *scene_level_6.SERVICES]
+
+    def _restore_flags(self) -> list:
+        """The finished rotation has deleted the backup's key from the master's directory."""
+        return ["--secret-key", str(self._unpack(self._where / "key") / "m1/secrets.key")]
+
+    def a_master_starts_on_the_directory_with_the_same_hash(self) -> None:
+        fast_restic_use(self._cluster)      # The rotation creates repositories.
+        super().a_master_starts_on_the_directory_with_the_same_hash()
+
+    def the_unfinished_deployment_continues(self) -> None:
+        kinds = {record["kind"] for record in self._told["readings"]["state show --data-dir m1"]}
+        equal({"deployment", "deployment_part", "certificate", "acme_account", "cluster_op", "seal_key", "earlier_backups"} - kinds,
+              set(), "kinds that the files lack")
+        scene_level_6.deployment_use(self._cluster, self._told)
+
+    def the_usage_history_is_read(self) -> None:
+        scene_level_6.usage_use(self._cluster, self._told)
+
+    def the_proxy_gets_the_stored_certificate_and_the_acme_account_is_kept(self) -> None:
+        scene_level_6.sites_use(self._cluster, self._told)
+
+    def the_held_batch_submits_another_with_its_identity(self) -> None:
+        scene_level_6.identity_use(self._cluster)
+
+    def the_paused_schedule_is_resumed(self) -> None:
+        scene_level_6.schedule_use(self._cluster)
+
+    def a_pinned_backup_and_one_of_an_earlier_key_are_restored(self) -> None:
+        scene_level_6.backups_use(self._cluster)
+
+    def the_erasure_is_not_repeated_and_the_unfinished_rotation_succeeds(self) -> None:
+        check("retired_values_erased" not in self._cluster.masters[0].log.read_text(), "the master has ignored its mark")
+        scene_level_6.rotation_use(self._cluster, self._told)
+
+    def the_proof_reveals_a_log_that_has_lost_its_end(self) -> None:
+        where = self._unpack(self._where / "proof")
+        # The scene's deployment is among the last entries.
+        text = scene_level_6.DOOR_COMMAND.encode()
+        segment = max(file for file in where.glob("m1/log-*") if text in file.read_bytes())
+        end = segment.read_bytes().rindex(text) // BLOCK * BLOCK
+        patch(segment, end, bytes(segment.stat().st_size - end))
+        master = f"master --data-dir m1 --cluster-id {self._told['cluster_id']} --node 1 --peers 1={NET}.99"
+        done = subprocess.run([BINARY, *master.split()], cwd=where, capture_output=True, text=True, timeout=60, check=False)
+        check(done.returncode == 4 and "conclave recover accept-loss" in done.stderr, f"{done}")
+
+
+BY_LEVEL = {1: Stored, 2: StoredAtLevel2, 3: StoredAtLevel3, 4: StoredAtLevel4, 5: StoredAtLevel5, 6: StoredAtLevel6}
 
 
 def claims_of(test: Stored) -> list:
