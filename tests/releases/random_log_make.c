@@ -511,7 +511,7 @@ static struct made upgrade_from_level_4(struct draw *draw, const struct state *s
 static void level_6_flags_set(struct rng *rng, Conclave__Log__Command *command) {
     const bool on = below(rng, 2);
     if (command->volume_restore) command->volume_restore->has_evict = command->volume_restore->evict = on;
-    if (command->volume_recover) command->volume_recover->has_evict = command->volume_recover->evict = on;
+    if (command->volume_recover) command->volume_recover->has_evict = command->volume_recover->evict = true;
     if (command->stack_rollback) command->stack_rollback->has_evict = command->stack_rollback->evict = on;
     if (command->recovery_begin) command->recovery_begin->has_evict = command->recovery_begin->evict = on;
     if (command->backup_target_set)
@@ -564,6 +564,9 @@ static struct made with_level_6_fields(struct rng *rng, const struct state *stat
 }
 
 static struct made backups_with_level_6_fields(struct draw *draw, const struct state *state) {
+    for (const struct point *p = NULL; (p = state_point_next(state, p ? p->number : 0));)
+        if (point_is_backup(p) && below(draw->ctx, 256) == 0)
+            return p->pinned ? MAKE(backup_unpin, .point = p->id) : MAKE(backup_pin, .point = p->id);
     return with_level_6_fields(draw->ctx, state, backups_with_recoveries(draw, state));
 }
 
@@ -622,17 +625,16 @@ static struct made trash_with_replicas(struct draw *draw, const struct state *st
                 .n_found = 1);
 }
 
-/* Adds the leader's findings about a dead primary, and the restore points of replicated volumes. */
+/* Adds the leader's findings about a dead primary. */
 static struct made replicas_with_dead_primaries(struct draw *draw, const struct state *state) {
     const struct volume *volume = state_replicated_after(state, NULL);
     if (volume && below(draw->ctx, 32) == 0)
         return MAKE(replica_step, .volume = volume->number, .epoch = volume->epoch, .what = REPLICA_STEP(PROGRESS),
                     .has_unusable = true, .unusable = below(draw->ctx, 16));
-    if (volume && below(draw->ctx, 32) == 0)
+    if (volume && volume_secondary(state, volume) && below(draw->ctx, 16) == 0)
         return MAKE(volume_choose, .volume = volume->number, .has_secondary = true, .secondary = true,
                     .has_failed_epoch = true, .failed_epoch = volume->epoch - below(draw->ctx, 2));
-    if (!state_leader(state)->index || below(draw->ctx, 2)) return replicas_with_growth(draw, state);
-    return with_level_6_fields(draw->ctx, state, point_random(draw, state));
+    return replicas_with_growth(draw, state);
 }
 
 /* Prefers the commands that advance a service, because almost any fault ends an update. */
@@ -724,9 +726,9 @@ static const struct subject {
     {key_random, 2, 3000},
     {certificates_with_a_proxy, 2, 2000},
     {deployment_random, 2, 3000},
-    {backups_with_level_6_fields, 4, 3000},
-    {batches_with_level_6_fields, 4, 1000},
-    {replicas_with_dead_primaries, 3, 2000},
+    {backups_with_level_6_fields, 6, 3000},
+    {batches_with_level_6_fields, 8, 1000},
+    {replicas_with_dead_primaries, 6, 1000},
     {trash_with_replicas, 4, 200},
     {services_with_early_switches, 4, 800},
     {upgrade_from_level_5, 2, 3000},
