@@ -15,6 +15,7 @@ from scene_level_2 import QUICK
 from secured import SecuredCluster
 
 TARGET = pathlib.Path("/run/offsite")  # The cluster state contains this path, so it is the same on every machine.
+MOUNT_TABLE = pathlib.Path("/proc/self/mountinfo")
 RARELY = "0 3 29 2 *"
 TRASH_KEEP_MS = "1209600000"
 WAIT = "--wait", "90s"
@@ -38,6 +39,8 @@ def target_mount(cluster: SecuredCluster) -> None:
     for directory in TARGET, cluster.where / "offsite":
         directory.mkdir(exist_ok=True)
     if not TARGET.samefile(cluster.where / "offsite"):
+        if any(line.split()[4] == str(TARGET) for line in MOUNT_TABLE.read_text().splitlines()):
+            tool("umount", "--lazy", str(TARGET))  # A second mount would propagate to the previous cluster's directory.
         tool("mount", "--bind", str(cluster.where / "offsite"), str(TARGET))
 
 
