@@ -596,7 +596,7 @@ static struct made trash_with_replicas(struct draw *draw, const struct state *st
     static uint8_t mark[16] = {1};
     const struct agent *agent = state_agent_next(state, 0);
     if (!state_leader(state)->index) return network_random(draw, state);
-    if (!agent || below(draw->ctx, 4) == 0) return point_random(draw, state);
+    if (!agent || !uuid_is_set(agent->uuid) || below(draw->ctx, 4) == 0) return point_random(draw, state);
     Conclave__Points__Point point = CONCLAVE__POINTS__POINT__INIT, *points = &point;
     Conclave__Points__Origin origin = CONCLAVE__POINTS__ORIGIN__INIT;
     const uint64_t id = state_applied_index(state) + 1;
