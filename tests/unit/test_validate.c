@@ -182,6 +182,9 @@ static void a_framework_and_an_agent_say_64_kib_of_themselves_at_most(void **sta
     hello.http = hello.hostname;
     hello.uuid.len = 15;
     assert_int_equal(validate_hello(&hello, &err), ERR_INVALID);
+    hello.uuid = (ProtobufCBinaryData){.len = 16, .data = (uint8_t[16]){0}};
+    assert_int_equal(validate_hello(&hello, &err), ERR_INVALID);
+    assert_said(err.text, "all zeros");
 }
 
 static void roles_and_suppressed_roles_agree_with_multi_role(void **state) {

@@ -5,6 +5,7 @@
 
 #include "base/domain_name.h"
 #include "base/hex.h"
+#include "wire/replica.h"
 #include "wire/resources_reserved.h"
 
 #define HOST_BYTES_MAX 300 /* of a host's name with a port, a version, a boot id */
@@ -14,6 +15,8 @@ int validate_hello(const Conclave__Link__Hello *hello, struct err *err) {
     const char *const texts[] = {AGENT_TOLD(HELLO_TEXT) hello->region, hello->zone};
 #undef HELLO_TEXT
     if (hello->uuid.len != 16) return err_set(err, ERR_INVALID, "the agent UUID must be 16 bytes long");
+    if (!uuid_is_set(hello->uuid.data)) /* The state uses that value for "no agent". */
+        return err_set(err, ERR_INVALID, "the agent UUID is all zeros: start the agent with a new work directory");
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
         if (texts[i] && strlen(texts[i]) > HOST_BYTES_MAX)
             return err_set(err, ERR_INVALID, "'%.40s...' is too long: shorten the agent's hostname or address",

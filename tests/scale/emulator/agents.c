@@ -140,6 +140,7 @@ static struct agent *agent_open(uint64_t number, const struct resources *resourc
     (void)snprintf(a->host, sizeof a->host, "e%" PRIu64, number);
     (void)strcpy(a->zone, "a");
     store_u64(a->store.uuid, number);
+    a->store.uuid[15] = 1; /* A UUID of zeros is invalid. */
     a->resources = resources;
     a->process = rng_next(&emulator.rng) | 1;
     a->use = (struct host_use){.cpu_milli = IDLE_CPU_MILLI,
