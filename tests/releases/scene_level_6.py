@@ -20,6 +20,7 @@ from site_fixtures import PATIENCE, PREFIX, certificate_make, service_put, site_
 SERVICES = ["door", "kiosk-web", "proxy-traefik"]
 SITE = "kiosk.test"
 CENTURY_DAYS = 36500
+TOKEN_COPY = pathlib.Path("/run/badge-token")  # A task's output would put the token into the cluster state.
 CHALLENGE = "/.well-known/acme-challenge/token"
 ROLL_COMMAND = "echo patched"
 DOOR_COMMAND = "echo second; exec sleep 100000"
@@ -89,7 +90,7 @@ def level_6_fill(cluster: SecuredCluster) -> None:
     keys_directory(cluster).mkdir()
     cluster.must("role", "set", "team", "--identity", "job", "--elastic", "on", "--multi-node", "on")
     badge = "--name", "badge", "--hold", "--identity", "submit", "--elastic", "--time", "1h"
-    cluster.must("batch", "run", "-d", *badge, 'cat "$CONCLAVE_JOB_TOKEN_FILE"; echo; exec sleep 100000')
+    cluster.must("batch", "run", "-d", *badge, f'cat "$CONCLAVE_JOB_TOKEN_FILE" >{TOKEN_COPY}; exec sleep 100000')
     cluster.must("batch", "update", "badge", "--time", "2h", "--max-running", "1")
     cluster.must("maintenance", "roll", "--run", ROLL_COMMAND, "--schedule", RARELY, "--yes")
     cluster.must("operation", "pause", operation_of(cluster, "scheduled"))
@@ -190,8 +191,8 @@ def sites_use(cluster: SecuredCluster, told: dict[str, Any]) -> None:
 
 def identity_use(cluster: SecuredCluster) -> None:
     cluster.must("batch", "release", "badge")
-    output = ("batch", "logs", "badge")
-    token = wait_until("the token", PATIENCE, lambda: cluster.conclave(*output).stdout.strip(), pause=0.1)
+    token = wait_until("the token", PATIENCE, lambda: TOKEN_COPY.exists() and TOKEN_COPY.read_text().strip(), pause=0.1)
+    TOKEN_COPY.unlink()
     cluster.must("batch", "run", "-d", "--hold", "--name", "child", "true", secret=token)
     cluster.must("batch", "cancel", "badge")
 
