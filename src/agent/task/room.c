@@ -29,7 +29,8 @@ static const struct {
                    "if the directory was moved, move it back; if it was deleted, restart the "
                    "agent to start with an empty directory"},
     [ROOM_READ_ONLY] = {ALARM_AGENT_WORK_DIR_READ_ONLY,
-                        "check the host's kernel log for disk errors, repair the disk and remount it read-write"},
+                        "check the host's kernel log for disk errors, repair the disk and remount it read-write; if it "
+                        "cannot be repaired, switch the host off and run conclave host remove"},
     [ROOM_STARTS] = {ALARM_AGENT_STARTS_FAIL, "check the agent log; the agent retries automatically"},
     [ROOM_REMOVALS] = {ALARM_AGENT_REMOVALS_LAG,
                        "no action needed; the agent resumes accepting tasks when sandbox cleanup catches up"},
