@@ -8,6 +8,7 @@ from pebble import ACME_PORT
 from testbed import until
 
 from year.hosts import Host
+from year.on_call import BAD_DISK
 from year.record import DATABASE
 from year.routine import ROUTINE
 from year.rules import Effects
@@ -83,7 +84,7 @@ def disk_failed(life: "Life", choice: int) -> None:
     site.evidence_save()
     host.fail_disk()
     site.destroyed[host.name] = site.clock.now()
-    life.await_alert(f"machine {host.name}")
+    life.await_alert(f"machine {host.name}|{BAD_DISK}")
 
 
 def site_lost(life: "Life", choice: int) -> None:
@@ -142,7 +143,7 @@ EVENTS = {
     "roll-in-outage": (roll_in_outage, Effects(MACHINE, EVERYTHING, ALERT_S)),
     "machine-drill": (machine_drill, Effects(MACHINE, EVERYTHING)),
     "host-lost": (host_lost, Effects(NEW_HOST, EVERYTHING, ALERT_S)),
-    "disk-failed": (disk_failed, Effects(NEW_HOST, EVERYTHING, ALERT_S)),
+    "disk-failed": (disk_failed, Effects(f"{NEW_HOST}|{BAD_DISK}", EVERYTHING, ALERT_S)),
     "site-lost": (site_lost, Effects(NEW_SITE, EVERYTHING, HEARTBEAT_S + DELIVERY_S)),
     "clock-error": (clock_error, Effects("alarm CLOCK")),
     "target-down": (_outage_changes, TARGET_DOWN),

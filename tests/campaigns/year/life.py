@@ -27,9 +27,13 @@ class Life:
         self._judged_alerts = site.alerts.earlier
 
     def await_alert(self, subject: str) -> None:
-        """The operator does nothing without it, so the run ends if it does not come."""
+        """`subject` is a pattern. The operator does nothing without the alert, so the run ends if it does not come."""
+
+        def is_open() -> bool:
+            return any(re.fullmatch(subject, one.subject) for one in self.record.open_alerts())
+
         try:
-            until(subject, lambda: subject in (one.subject for one in self.record.open_alerts()), ALERT_PATIENCE_S)
+            until(subject, is_open, ALERT_PATIENCE_S)
         except Timeout:
             self.record.check(False, "alert", f"the alert '{subject}' did not come within {ALERT_PATIENCE_S} s")
             raise

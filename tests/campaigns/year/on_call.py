@@ -14,6 +14,7 @@ from year.record import TABLES, Alert
 from year.year_site import ADDRESS, MASTERS, Site
 
 COPY_ROWS = 500  # in one statement
+BAD_DISK = "alarm AGENT_WORK_DIR_READ_ONLY"
 
 
 class Operator:
@@ -25,6 +26,7 @@ class Operator:
         self._remedies: dict[str, Callable[[Alert], bool]] = {
             r"heartbeat": self._restore_site,
             r"alarm PRINCIPALS_RESTORED": self._confirm_users,
+            BAD_DISK: self._give_up_disk,
             r"machine h\d+": self._revive_host,
             r"service (shop|blog)-web": self._redeploy,
             r"alarm (VOLUME_)?BACKUP_(FAILED|LATE|CHECK_FAILED)": self._back_up,
@@ -41,12 +43,22 @@ class Operator:
                 if is_new and re.fullmatch(pattern, alert.subject) and remedy(alert):
                     self._answered.add(alert)
 
+    def _check_advice(self, alert: Alert, guide: str, command: str) -> None:
+        advice = (TOP / "docs" / guide).read_text() if guide else alert.message
+        self.record.check(command in advice, "advice", f"{guide or alert.message} does not name `{command}`")
+
     def _follow(self, alert: Alert, guide: str, *words: object, **options: str) -> str:
         """Runs a command that the alert names, or else the guide."""
         name = " ".join(["conclave", *(word for word in map(str, words[:2]) if word[0] != "-")])
-        advice = (TOP / "docs" / guide).read_text() if guide else alert.message
-        self.record.check(name in advice, "advice", f"{guide or alert.message} does not name `{name}`")
+        self._check_advice(alert, guide, name)
         return self.site.order(alert.subject, *words, **options)
+
+    def _give_up_disk(self, alert: Alert) -> bool:
+        """The agent has survived its disk, which cannot be repaired."""
+        self._check_advice(alert, "", "conclave host remove")
+        for name in list(self.site.destroyed):
+            self._replace_host(alert, self.site.host(name))
+        return True
 
     def _revive_host(self, alert: Alert) -> bool:
         name = alert.subject.split()[1]
@@ -71,10 +83,19 @@ class Operator:
         if is_master:
             site.hosts.master_add(host)
 
+    def _remove_host(self, alert: Alert, name: str) -> None:
+        """If the host has only just been switched off, the plan changes when the masters notice that."""
+        self._check_advice(alert, "OPERATING.md", "conclave host remove")
+        done = self.site.command(alert.subject, "host", "remove", name, "--restore", "--yes")
+        if done.returncode:
+            advice = re.search(r"To confirm, run conclave (operation resume \d+ --confirm)", done.stdout + done.stderr)
+            assert advice, f"host remove exited with {done.returncode}:\n{done.stdout}{done.stderr}"
+            self.site.order(alert.subject, *advice[1].split())
+
     def _replace_host(self, alert: Alert, lost: Host) -> None:
         was_master, had_database = self.site.hosts.is_master(lost), self.site.database_host() is lost
         lost_s = self.site.host_discard(lost)
-        self._follow(alert, "OPERATING.md", "host", "remove", lost.name, "--restore", "--yes")
+        self._remove_host(alert, lost.name)
         if had_database and not self.site.profile.is_replicated:
             self._account_restore(lost_s, f"to a local volume on the lost host {lost.name}")
         self._join(alert, was_master)
