@@ -187,7 +187,7 @@ static void router_checks_fill(const struct listing *l, Conclave__Sites__Sites *
     const struct reference_trials *trials = sites_trials(sites);
     const struct service *service = state_service_by_name(c->lead->state, l->call->args->service);
     bool can_check = false;
-    for (const struct proxy_host *h = c->hosts; h < c->hosts + c->host_count; h++)
+    for (const struct proxy_host *h = c->hosts; h && h < c->hosts + c->host_count; h++)
         can_check |= h->address && (!h->is_checked || h->answers_twins);
     if (!can_check || !service || !service->counts.ready ||
         !caller_sees_role(l->call->caller, service_role(c->lead->state, service)))
@@ -200,7 +200,7 @@ static void router_checks_fill(const struct listing *l, Conclave__Sites__Sites *
         router_check_add(l, out, "", NULL, false);
         return;
     }
-    for (const struct router_entry *r = c->routers.entries; r < c->routers.entries + c->routers.count; r++)
+    for (const struct router_entry *r = c->routers.entries; r && r < c->routers.entries + c->routers.count; r++)
         if (!r->planned->rejected && !strcmp(r->planned->service, service->name))
             router_check_add(l, out, r->planned->name, r, false);
 }

@@ -244,9 +244,9 @@ enum outcome_code rollback_continue(struct apply *a, struct volume_job *job, boo
 static bool has_volumes(const struct state *state, const struct restore_item *item) {
     const struct policy *policy = &item->target->policy;
     struct data_plan trashed = {0};
-    for (const struct spec_mount *m = policy->mounts; m < policy->mounts + policy->mount_count; m++) {
-        const struct volume_list *family = state_family(state, item->put.role, m->name);
-        bool exists = is_host_path(m->name);
+    for (size_t i = 0; i < policy->mount_count; i++) {
+        const struct volume_list *family = state_family(state, item->put.role, policy->mounts[i].name);
+        bool exists = is_host_path(policy->mounts[i].name);
         for (const struct volume *v = NULL; !exists && (v = family_after(family, v));)
             exists = volume_current(v);
         if (!exists) return false;
