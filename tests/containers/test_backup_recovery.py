@@ -100,18 +100,22 @@ def lose(bed: Testbed, agent: Node) -> None:
 
 
 def destroy(master: Node) -> None:
-    """A restic process outlives its master for a moment, and writes to the directory until then."""
+    """A restic process outlives its master for a moment, and its threads write to the directory until they exit."""
 
-    def uses_directory(process: pathlib.Path) -> bool:
+    def uses_directory(thread: pathlib.Path) -> bool:
         with contextlib.suppress(OSError):
-            names = (process / "environ").read_bytes() + os.fsencode(os.readlink(process / "cwd"))
+            names = (thread / "environ").read_bytes() + os.fsencode(os.readlink(thread / "cwd"))
             return os.fsencode(master.dir) in names
         return False
 
+    def is_removed() -> bool:
+        shutil.rmtree(master.dir, ignore_errors=True)
+        return not master.dir.exists()
+
     master.kill()
     master.reap()
-    until("its workers have exited", lambda: not any(map(uses_directory, pathlib.Path("/proc").glob("[0-9]*"))))
-    shutil.rmtree(master.dir)
+    until("its workers have exited", lambda: not any(map(uses_directory, pathlib.Path("/proc").glob("[0-9]*/task/*"))))
+    until("its directory is removed", is_removed)
 
 
 def save_master(bed: Testbed) -> None:
