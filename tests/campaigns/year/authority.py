@@ -32,9 +32,10 @@ class Authority(Pebble):
         if not self.kept.exists():
             self.kept.mkdir()
             tool("openssl", "x509", "-in", self.certificate, "-key", self.key, "-days", 3650, "-out", self.kept / "api")
-            (self.kept / "key").write_bytes(self.key.read_bytes())
+            (self.kept / "api.key").touch(0o600)
+            (self.kept / "api.key").write_bytes(self.key.read_bytes())
         self.certificate.write_bytes((self.kept / "api").read_bytes())
-        self.key.write_bytes((self.kept / "key").read_bytes())
+        self.key.write_bytes((self.kept / "api.key").read_bytes())
         with (self.where / "pebble.log").open("wb") as log:
             self._processes.append(subprocess.Popen(first.args, env=VARIABLES | self.clock.variables(), stdout=log))
         url, trust = f"https://{self.address}:{MANAGEMENT_PORT}/roots/0", ssl.create_default_context()
