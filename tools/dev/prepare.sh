@@ -31,6 +31,10 @@ systemd-root) [ "$(id -u)" != 0 ] || PYTHONPATH=tests/lib python3 -B -c 'import 
 stack-host-root)
     [ "$(id -u)" != 0 ] || PYTHONPATH=tests/lib python3 -B -c 'import changing_host as c; c.stack_host_root()'
     ;;
+production)
+    [ "$(id -u)" != 0 ] || PYTHONPATH=tests/campaigns/patch_day:tests/campaigns/sites:tests/containers:tests/lib \
+        /usr/bin/python3 -B -c 'import production; production.downloads()'
+    ;;
 postgres) [ "$(id -u)" != 0 ] || python3 -B tests/lib/postgres.py >/dev/null ;;
 kernels)
     PYTHONPATH=tests/kernels:tests/lib /usr/bin/python3 -B -c \

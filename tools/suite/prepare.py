@@ -23,6 +23,7 @@ LARGE = {
     "spark-libraries": re.compile(r'"spark/build\.sh"'),
     "systemd-root": re.compile(r"\bdebian_root\("),
     "stack-host-root": re.compile(r"\bstack_host_root\("),
+    "production": re.compile(r"^from production import .*\bdownloads\b", re.M),
     "postgres": re.compile(r"^import postgres", re.M),
     "kernels": re.compile(r"^from uml\b", re.M),
     "uml-nftables": re.compile(r"(?<!def )\bnftables_modules\("),
@@ -47,6 +48,7 @@ PACKAGES = {
     "system": "integration", "kernels": "integration",
     "browser": "browser", "java": "java", "systemd-root": "roots", "postgres": "roots", "firewalls": "roots",
     "shop-images": "stacks", "stack-host-root": "roots", "client-root": "roots", "spark-libraries": "java",
+    "production": "tutorial",
 }
 
 
