@@ -51,6 +51,7 @@ foreach(commit IN LISTS commits)
 endforeach()
 
 conclave_pytest(releases_stored_faults stored_faults.py 600)
+conclave_pytest(releases_stored_masters stored_masters.py 600)
 conclave_pytest(releases_meanings meanings.py 600)
 conclave_pytest(releases_upgraded_stacks upgraded_stacks.py 600)
 conclave_pytest(releases_mixed_clients mixed_clients.py 600)

@@ -133,6 +133,24 @@ static void test_copies_add_up_and_survive_restarts_and_compaction(void **state)
     assert_int_equal(web_cpu(T0, 10), 400);
 }
 
+/* Two samples of the machine and of a service. The directories that the releases stored have no block. */
+static void test_a_block_of_0_6_0_is_read(void **state) {
+    static const char records[] = "CNH1\x17\x00\x00\x00\x71\x8c\x1b\x53"
+                                  "\0\0\0\x0a\x80\xaa\xea\x55\x80\x80\x80\x80\x01\x90\x4e"
+                                  "\x01\x80\x80\x80\x80\x01\x90\x4e"
+                                  "CNH1\x16\x00\x00\x00\xa7\x7a\xda\x3b"
+                                  "\x01shop\0web\0\x0a\x80\xaa\xea\x55\x01\xb8\x17\x01\x01\x88\x27";
+    (void)state;
+    assert_int_equal(web_store(T0 + 2 * HOUR, 1), 0);
+    const int fd = openat(f.fd, HISTORY_DIRECTORY "/0000000009-500000.block", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    assert_int_equal(write(fd, records, sizeof records - 1), sizeof records - 1);
+    (void)close(fd);
+    restart();
+    const Conclave__History__History *history = read_as("view", "web", T0, 10, 2);
+    assert_int_equal(cpu_of(history, "web", 0), 300);
+    assert_int_equal(cpu_of(history, "web", 1), 500);
+}
+
 static void test_a_week_is_kept_and_no_more(void **state) {
     size_t files;
     (void)state;
@@ -325,6 +343,7 @@ static void test_routers_count_requests_errors_and_latencies(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_copies_add_up_and_survive_restarts_and_compaction),
+        TEST(test_a_block_of_0_6_0_is_read),
         TEST(test_a_week_is_kept_and_no_more),
         TEST(test_steps_of_the_clock_delete_nothing_and_double_nothing),
         TEST(test_damage_at_any_byte_costs_only_its_round),
