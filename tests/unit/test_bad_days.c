@@ -4,6 +4,7 @@
 
 #include "mesos/v1/mesos.pb-c.h"
 #include "planner_rig.h"
+#include "scheduler/reader/services/diagnosis.h"
 #include "scheduler/state/services/local_restarts.h"
 #include "scheduler/state/services/service_steps.h"
 #include "wire/restart/labels.h"
@@ -361,6 +362,28 @@ static void a_refused_put_leaves_the_others_of_its_command_unmade(void **unused)
     assert_int_equal(RIG_DO(&rig, service_put_all, .n_puts = 2, .puts = puts), OUTCOME_NO_CHANGE);
 }
 
+static bool is_in_trouble_after_two_ends(uint32_t state) {
+    for (int i = 0; i < 2; i++) {
+        rig_report(&rig, copy(1), state);
+        rig_run(&rig, 40000);
+    }
+    assert_true(nth(1)->failures > 1 && nth(1)->ready_ms);
+    struct soft soft = {.cluster_ms = state_cluster_ms(rig.w.state)};
+    struct diagnosis d;
+    int64_t budget = 1000;
+    diagnose(&(struct view){.state = rig.w.state, .soft = &soft}, web(), &budget, &d);
+    const bool trouble = d.health.trouble;
+    diagnosis_done(&d);
+    return trouble;
+}
+
+static void a_copy_that_is_back_after_its_host_failed_is_not_failing(void **unused) {
+    (void)unused;
+    put(1, V1, 5000);
+    assert_false(is_in_trouble_after_two_ends(TASK_LOST));
+    assert_true(is_in_trouble_after_two_ends(TASK_FAILED));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 /* ---- restarts without a leader ---- */
@@ -487,6 +510,7 @@ int main(void) {
         TEST(local_restarts_are_counted_once_and_only_from_their_level),
         TEST(a_local_restart_of_a_new_copy_fails_the_update),
         TEST(copies_that_could_harm_a_replacement_wait_for_the_masters),
+        TEST(a_copy_that_is_back_after_its_host_failed_is_not_failing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -82,6 +82,8 @@ static const struct task *halting_copy(const struct state *state, const struct s
 
 static bool is_crashing(const struct exam *e, const struct slot *slot) {
     if (!slot->ready_ms) return slot->failures > 0 && !slot->stop_ms;
+    const struct task *end = slot_end(e->view->state, slot, 0);
+    if (end && end->state == TASK_LOST) return false; /* Its host has failed, which is a problem of the machine. */
     return slot->failures > 1 && e->view->soft->cluster_ms < slot->ready_ms + SERVICE_SETTLED_MS;
 }
 
