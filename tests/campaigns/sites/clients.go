@@ -62,7 +62,16 @@ func newClient(kind, host, port, name, rootFile string) *client {
 	return c
 }
 
-// request cannot be repeated by Go's transport once its body was sent, because the body cannot be rewound.
+// order returns a body that Go's transport cannot rewind, so that it does not repeat the request. The exception is
+// HTTP/2, where it repeats, like a browser, only a request that the server has declared unprocessed. A graceful
+// shutdown does that to a request that crosses its GOAWAY frame.
+func (c *client) order() io.Reader {
+	if c.kind == "h2" {
+		return strings.NewReader("order")
+	}
+	return io.MultiReader(strings.NewReader("order"))
+}
+
 func (c *client) request(method string, body io.Reader, r *record) error {
 	r.ID = fmt.Sprintf("%x", rand.Uint64())
 	url := "https://" + c.name + "/?" + r.ID
@@ -127,7 +136,7 @@ func (c *client) once() {
 	if c.kind == "ws" {
 		err = c.message(&r)
 	} else {
-		err = c.request("POST", io.MultiReader(strings.NewReader("order")), &r)
+		err = c.request("POST", c.order(), &r)
 	}
 	if err != nil {
 		r.Error = err.Error()
