@@ -31,7 +31,10 @@ def _victim(site: Site, choice: int) -> Host:
 
 
 def power_cut(life: "Life", choice: int) -> None:
-    host = _victim(life.site, choice)
+    """With a replicated volume, every other cut hits the database's host, whatever the seed has drawn."""
+    earlier = sum(event.name == "power-cut" for event in life.record.done)
+    is_aimed = life.site.profile.is_replicated and earlier % 2 == 0
+    host = life.site.database_host() if is_aimed else _victim(life.site, choice)
     print(f"    {host.name} loses power", flush=True)
     life.site.power_cut(host)
     life.await_alert(f"machine {host.name}")
@@ -133,7 +136,9 @@ def table_missed(life: "Life", choice: int) -> None:
 
 
 MACHINE = r"machine h\d+|master \d+|service (shop|blog|proxy|floating-ip)-.*|alarm FLOATING_IP_UNASSIGNED"
-NEW_HOST = f"{MACHINE}|alarm FLOATING_IP_PEERS_OUTDATED"
+# A replica that replaces a lost one must catch up.
+NEW_HOST = f"{MACHINE}|alarm (FLOATING_IP_PEERS_OUTDATED|VOLUME_ONE_COPY)"
+UNREADABLE_PROGRAMS = "alarm (NETWORK_FAILED|VOLUME_FAULT)"  # A guest's disk also has its system.
 NEW_SITE = f"{NEW_HOST}|heartbeat|alarm (PRINCIPALS_RESTORED|BACKUP_SUSPENDED)"
 EVERYTHING = SHOP, BLOG, DATABASE
 TARGET_DOWN = Effects("alarm (VOLUME_)?BACKUP_(FAILED|LATE|CHECK_FAILED)")
@@ -143,7 +148,7 @@ EVENTS = {
     "roll-in-outage": (roll_in_outage, Effects(MACHINE, EVERYTHING, ALERT_S)),
     "machine-drill": (machine_drill, Effects(MACHINE, EVERYTHING)),
     "host-lost": (host_lost, Effects(NEW_HOST, EVERYTHING, ALERT_S)),
-    "disk-failed": (disk_failed, Effects(f"{NEW_HOST}|{BAD_DISK}", EVERYTHING, ALERT_S)),
+    "disk-failed": (disk_failed, Effects(f"{NEW_HOST}|{BAD_DISK}|{UNREADABLE_PROGRAMS}", EVERYTHING, ALERT_S)),
     "site-lost": (site_lost, Effects(NEW_SITE, EVERYTHING, HEARTBEAT_S + DELIVERY_S)),
     "clock-error": (clock_error, Effects("alarm CLOCK")),
     "target-down": (_outage_changes, TARGET_DOWN),
