@@ -11,6 +11,7 @@ import time
 
 INSIDE = "CONCLAVE_TEST_GROUPS"
 CPU_WEIGHT = 20  # in processes; a cluster has about that many busy ones
+CPU_FILES = {"cpu.shares": 1024, "cpu.weight": 100}  # with the weight of one process
 
 # The shell stays: the first process of a PID namespace reaps what others leave behind.
 ENTER = """
@@ -64,12 +65,25 @@ def groups() -> list:
     return [pathlib.Path(one) for one in os.environ[INSIDE].split()]
 
 
+def _weigh(group: pathlib.Path, processes: int) -> None:
+    for name, default in CPU_FILES.items():
+        if (group / name).exists():
+            (group / name).write_text(str(processes * default))
+
+
 def cpu_weight_set() -> None:
     """A campaign has its own cgroup. On a busy machine, all of it would otherwise get the share of one process."""
     for group in groups():
-        for name, default in ("cpu.shares", 1024), ("cpu.weight", 100):
-            if (group / name).exists():
-                (group / name).write_text(str(CPU_WEIGHT * default))
+        _weigh(group, CPU_WEIGHT)
+
+
+def cpu_groups_make(name: str, processes: int) -> list[pathlib.Path]:
+    """Creates a group with the weight of that many processes, if this machine has the CPU controller."""
+    made = [group / name for group in groups() if any((group / file).exists() for file in CPU_FILES)]
+    for group in made:
+        make_group(group)
+        _weigh(group, processes)
+    return made
 
 
 def enclose() -> None:

@@ -8,6 +8,7 @@ import shlex
 import shutil
 from collections.abc import Iterator
 
+import enclosed
 from images import tool
 from systemd_host import BRIDGE, debian_root
 from testbed import until
@@ -18,7 +19,10 @@ from uml import debian_host, kit
 from year.hosts import GuestFactory, address_of
 from year.wall_clock import PAIR, WallClock
 
+LINUX = "7.2"  # Its system calls are cheap. With 6.1, a busy guest misses DRBD's pings.
 DISK_MB = 3072  # The system takes about a third.
+# Each system call of a guest waits for the CPU twice, so it needs precedence over the other hosts.
+CPU_WEIGHT = 4
 # The guest ends instead of rebooting, so that the campaign sees each reboot.
 REBOOT_OVERRIDE = "[Unit]\nSuccessAction=poweroff-force\n"
 DISK_FAILURE = f"import fcntl, os; fcntl.ioctl(os.open('/', 0), {EXT4_IOC_SHUTDOWN}, bytes([{NO_LOG_FLUSH}, 0, 0, 0]))"
@@ -31,15 +35,14 @@ TABLE_UPDATE = f"""
 
 def prepare() -> GuestFactory:
     """Fetches all that needs the network."""
-    kit.kernel(debian_host.LINUX)
-    kit.nftables_modules()
+    kit.nftables_modules(LINUX)
     packages = "wireguard-go", *debian_host.PACKAGES, *recommended_packages()
     return functools.partial(GuestHost, debian_root(*packages))
 
 
 @contextlib.contextmanager
 def _system(root: str, library: pathlib.Path, table: pathlib.Path) -> Iterator[pathlib.Path]:
-    with debian_host.bootable(root) as files:
+    with debian_host.bootable(root, LINUX) as files:
         shutil.copy(library, files / "usr/lib/year-clock.so")
         (files / "etc/ld.so.preload").write_text("/usr/lib/year-clock.so\n")
         (files / "etc/rc.early").write_text(TABLE_UPDATE.format(table=table))
@@ -73,8 +76,10 @@ class GuestHost:
         image.touch()
         (where / f"{name}.disk").symlink_to(image)
         with _system(root, clock.library, self._table) as files:
-            self._guest = _Guest(_Bridge(), files, where, name, self.address)
+            self._guest = _Guest(_Bridge(), files, where, name, self.address, LINUX)
         self._guest.pin(int(name.removeprefix("h")))
+        for group in enclosed.cpu_groups_make(name, CPU_WEIGHT):
+            self._guest.enter_group(group)
         clock.listeners.append(self._clock_update)
 
     def _clock_update(self) -> None:

@@ -78,7 +78,7 @@ def database_service(volume: str, port: int) -> dict[str, Any]:
         "image": "postgres:15",
         "ports": [f"{port}:{postgres.PORT}"],
         "volumes": [f"{volume}:{postgres.DATA}"],
-        "healthcheck": {"x-tcp": True, "interval": "5s", "start_interval": "500ms", "start_period": "2m"},
+        "healthcheck": {"x-tcp": True, "interval": "5s", "start_interval": "500ms", "start_period": "10m"},
         "restart": "always",
     }
 

@@ -29,7 +29,7 @@ MASKED_UNITS = "getty.target timers.target ssh.service ssh.socket e2scrub_reap.s
 
 
 @contextlib.contextmanager
-def bootable(root: str) -> Iterator[Path]:
+def bootable(root: str, linux: str = LINUX) -> Iterator[Path]:
     """Yields an overlay of a Debian root with the kernel's modules and the guest's shell."""
     with tempfile.TemporaryDirectory() as work:
         upper, scratch, merged = (Path(work, name) for name in ("upper", "scratch", "merged"))
@@ -38,16 +38,16 @@ def bootable(root: str) -> Iterator[Path]:
         options = f"lowerdir={root},upperdir={upper},workdir={scratch}"
         subprocess.run(["mount", "-t", "overlay", "-o", options, "overlay", merged], check=True)
         try:
-            _files_add(merged)
+            _files_add(merged, linux)
             yield merged
         finally:
             subprocess.run(["umount", merged], check=True)
 
 
-def _files_add(root: Path) -> None:
-    [modules] = (kernel(LINUX) / "modules").iterdir()
+def _files_add(root: Path, linux: str) -> None:
+    [modules] = (kernel(linux) / "modules").iterdir()
     installed = shutil.copytree(modules, root / "usr/lib/modules" / modules.name, symlinks=True)
-    shutil.copytree(nftables_modules(), installed / "updates")
+    shutil.copytree(nftables_modules(linux), installed / "updates")
     subprocess.run(["chroot", root, "depmod", modules.name], check=True)
     shutil.copy(Path(__file__).with_name("debian_init.sh"), root / "init")
     (root / "init").chmod(0o755)
@@ -62,10 +62,10 @@ def _files_add(root: Path) -> None:
 
 
 class DebianHost(Host):
-    """`root` is a directory from bootable(), which is copied to the disk."""
+    """`root` is a directory from bootable() for the same kernel, which is copied to the disk."""
 
-    def __init__(self, lan: Lan, root: Path, shared: Path, name: str, address: str) -> None:
-        super().__init__(lan, root, shared, name, address, disk_mb=20480, memory_mb=2048, linux=LINUX)
+    def __init__(self, lan: Lan, root: Path, shared: Path, name: str, address: str, linux: str = LINUX) -> None:
+        super().__init__(lan, root, shared, name, address, disk_mb=20480, memory_mb=2048, linux=linux)
 
     def _root_prepare(self, kit: Path, disk_mb: int) -> list[str]:
         self._disk_format(disk_mb, "-d", kit)

@@ -13,7 +13,8 @@ echo "$name" >/etc/hostname
 printf '127.0.0.1 localhost\n%s %s\n' "$address" "$name" >/etc/hosts
 : >/etc/resolv.conf
 
-modprobe -a ipv6 tun
+modprobe tun
+! modinfo ipv6 >/dev/null 2>&1 || modprobe ipv6 # Newer kernels have it built in.
 ip address add "$address/24" dev vec0
 ip link set vec0 up
 [ ! -e /etc/rc.early ] || sh -e /etc/rc.early

@@ -52,6 +52,10 @@ class Host:
         cpus = sorted(os.sched_getaffinity(0))
         self._command[:0] = ["taskset", "--cpu-list", str(cpus[index % len(cpus)])]
 
+    def enter_group(self, group: Path) -> None:
+        """Runs the guest in this control group from its next boot."""
+        self._command[:0] = ["sh", "-c", 'echo 0 >"$0" && exec "$@"', str(group / "cgroup.procs")]
+
     def pin_now(self, index: int) -> None:
         """Moves a running guest to one CPU."""
         assert self._process

@@ -34,9 +34,9 @@ def kernel(version: str) -> Path:
     return _directory_of("uml_kernel.sh", KERNELS[version])
 
 
-def nftables_modules() -> Path:
-    """The directory with the modules that Debian's 6.1 lacks. The first call downloads and compiles them."""
-    return _directory_of("uml_nftables.sh")
+def nftables_modules(version: str = "6.1") -> Path:
+    """The directory with the modules that this kernel lacks. The first call downloads and compiles them."""
+    return _directory_of("uml_nftables.sh", KERNELS[version])
 
 
 def _directory_of(script: str, *arguments: str) -> Path:
