@@ -139,7 +139,7 @@ MACHINE = r"machine h\d+|master \d+|service (shop|blog|proxy|floating-ip)-.*|ala
 # A replica that replaces a lost one must catch up.
 NEW_HOST = f"{MACHINE}|alarm (FLOATING_IP_PEERS_OUTDATED|VOLUME_ONE_COPY)"
 UNREADABLE_PROGRAMS = "alarm (NETWORK_FAILED|VOLUME_FAULT)"  # A guest's disk also has its system.
-NEW_SITE = f"{NEW_HOST}|heartbeat|alarm (PRINCIPALS_RESTORED|BACKUP_SUSPENDED)"
+NEW_SITE = f"{NEW_HOST}|heartbeat|alarm (PRINCIPALS_RESTORED|BACKUP_SUSPENDED|SITE_NOT_RESPONDING)"
 EVERYTHING = SHOP, BLOG, DATABASE
 TARGET_DOWN = Effects("alarm (VOLUME_)?BACKUP_(FAILED|LATE|CHECK_FAILED)")
 AUTHORITY_DOWN = Effects("alarm SITE_CERTIFICATE_EXPIRING")

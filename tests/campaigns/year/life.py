@@ -47,6 +47,9 @@ class Life:
         subjects = [f"alarm {one['code']}" for one in status.get("alarms", [])]
         subjects += [f"alarm {one['code']}" for one in status.get("warnings", []) if "FLOATING" in one["code"]]
         subjects += [one.subject for one in self.record.open_alerts()]
+        if self.site.profile.is_replicated:  # A restored volume has no alarm during its first sync.
+            states = [one["replication"] for one in self.site.get("volumes")["volumes"] if "replication" in one]
+            subjects += [f"replica {one['state']}" for one in states if not one.get("current")]
         return [one for one in subjects if not any(re.fullmatch(known.alerts, one) for known in self._ongoing())]
 
     def settle(self) -> None:
