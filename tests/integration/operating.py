@@ -17,7 +17,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "releases" / "5b80e55"))
 from claims import check, equal, need_root, run  # noqa: E402
 from cluster import TOP, Endpoint, request, wait_until  # noqa: E402
-from enclosed import enclose  # noqa: E402
+from enclosed import cpu_weight_set, enclose  # noqa: E402
 from framework import Framework  # noqa: E402
 from kept_files import unpack  # noqa: E402
 from operating_manual import Manual, Operator  # noqa: E402
@@ -477,13 +477,11 @@ def main() -> int:
     need_root("operating", "hosts of its own")
     root = debian_root()
     enclose()
+    cpu_weight_set()
     shutil.rmtree(WHERE, ignore_errors=True)
     WHERE.mkdir(parents=True)
     day = Day(root)
-    status = run([(name, getattr(day, name)) for name in vars(Day) if name[0] != "_" and name != "told"], story=True)
-    if status:
-        print(day.told())
-    return status
+    return run([(name, getattr(day, name)) for name in vars(Day) if name[0] != "_" and name != "told"], story=True, evidence=day.told)
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ import urllib.request
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, equal, need_root, run  # noqa: E402
 from cluster import BINARY, TOP, wait_until  # noqa: E402
-from enclosed import enclose  # noqa: E402
+from enclosed import cpu_weight_set, enclose  # noqa: E402
 from framework import Framework  # noqa: E402
 from operating_manual import Readme  # noqa: E402
 
@@ -532,6 +532,7 @@ def a_newcomer_pauses_drains_restores_and_shrinks_the_dev_cluster() -> None:
 def main() -> int:
     need_root("service_journey", "a network of its own")
     enclose()
+    cpu_weight_set()
     shutil.rmtree(WHERE, ignore_errors=True)
     WHERE.mkdir(parents=True)
     (WHERE / "conclave").symlink_to(pathlib.Path(BINARY).resolve())

@@ -14,7 +14,7 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 from claims import check, equal, need_root, run  # noqa: E402
 from cluster import TOP, request, wait_until  # noqa: E402
-from enclosed import enclose  # noqa: E402
+from enclosed import cpu_weight_set, enclose  # noqa: E402
 from operating_manual import ENVIRONMENT, TOKEN, Readme  # noqa: E402
 from systemd_host import SystemdHost, bridge, debian_root, package  # noqa: E402
 
@@ -206,6 +206,7 @@ def main() -> int:
     need_root("setting_up", "hosts of its own")
     root = debian_root()
     enclose()
+    cpu_weight_set()
     shutil.rmtree(WHERE, ignore_errors=True)
     WHERE.mkdir(parents=True)
     test = SettingUp(root)

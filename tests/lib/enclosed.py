@@ -72,7 +72,7 @@ def _weigh(group: pathlib.Path, processes: int) -> None:
 
 
 def cpu_weight_set() -> None:
-    """A campaign has its own cgroup. On a busy machine, all of it would otherwise get the share of one process."""
+    """An enclosed test has its own cgroup. On a busy machine, all of it would otherwise get the share of one process."""
     for group in groups():
         _weigh(group, CPU_WEIGHT)
 
