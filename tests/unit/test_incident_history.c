@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "scheduler/drills/report.h"
 #include "scheduler/notify/admission.h"
 #include "scheduler/notify/grouped_alerts.h"
@@ -138,6 +139,64 @@ static void flapping_causes_one_entry_and_four_commands(void **unused) {
     assert_int_equal(entry_count(), 1);
     assert_int_equal(lead.commands, 4);
     assert_int_equal(state_incident_entry(w.state, 1)->count, 100);
+}
+
+/* `host` is the failed machine that the problem is blamed on, or NULL while there is no problem. */
+static void symptom_lasts(enum incident_kind kind, const char *host, unsigned seconds) {
+    const bool is_alarm = kind == INCIDENT_ALARM;
+    const struct observation o = {{kind, is_alarm ? "NETWORK_PEER_SILENT" : "web", "4", "UNAVAILABLE", .machine = host,
+                                   .role = is_alarm ? NULL : "shop"},
+                                  .delay_ms = 4000,
+                                  .from_outage = true};
+    struct tracker_changes changes;
+    for (; seconds > 0; seconds--, pass(1000)) {
+        if (host) assert_true(tracker_observe(&lead.tracker, &o, lead.now_ms));
+        tracker_round_end(&lead.tracker, is_alarm ? SOURCE_ALARMS : SOURCE_SERVICES, lead.now_ms);
+        tracker_changes(&lead.tracker, w.state, lead.now_ms, lead.now_ms, &changes);
+        if (changes.count) rows_apply(changes.rows, changes.count);
+        tracker_proposed(&lead.tracker, lead.now_ms);
+    }
+}
+
+static uint64_t only_active_entry(enum incident_kind kind) {
+    uint64_t number = 0;
+    for (const struct incident_entry *e = NULL; (e = incident_entry_after(w.state, e));) {
+        if (!e->active || e->kind != kind) continue;
+        assert_int_equal(number, 0);
+        number = e->number;
+    }
+    assert_int_not_equal(number, 0);
+    return number;
+}
+
+static void a_flapping_symptom_that_returns_for_another_machine_joins_its_incident(void **unused) {
+    (void)unused;
+    const enum incident_kind kinds[] = {INCIDENT_ALARM, INCIDENT_SERVICE};
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
+        const uint64_t first = MACHINE("host1");
+        symptom_lasts(kinds[i], "host1", 10);
+        symptom_lasts(kinds[i], NULL, 30);
+        symptom_lasts(kinds[i], "host1", 10);
+        end(first);
+        symptom_lasts(kinds[i], NULL, 40);
+        assert_int_equal(incident_of(only_active_entry(kinds[i])), first);
+
+        const uint64_t second = MACHINE("host2");
+        symptom_lasts(kinds[i], "host2", 7);
+        assert_int_equal(incident_of(only_active_entry(kinds[i])), second);
+        end(second);
+        symptom_lasts(kinds[i], NULL, 4000);
+    }
+}
+
+static void only_an_alarm_gets_a_new_entry_if_it_moves_to_another_machine_without_a_pause(void **unused) {
+    (void)unused;
+    symptom_lasts(INCIDENT_ALARM, "host1", 10);
+    symptom_lasts(INCIDENT_ALARM, "host2", 7);
+    assert_string_equal(state_incident_entry(w.state, only_active_entry(INCIDENT_ALARM))->machine, "host2");
+    symptom_lasts(INCIDENT_SERVICE, "host1", 10);
+    symptom_lasts(INCIDENT_SERVICE, "host2", 7);
+    assert_string_equal(state_incident_entry(w.state, only_active_entry(INCIDENT_SERVICE))->machine, "host1");
 }
 
 static void fifty_thousand_failed_agents_cause_two_commands(void **unused) {
@@ -408,6 +467,10 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_new_leader_ends_an_entry_with_its_whole_duration, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_clock_that_is_set_back_changes_no_duration, set_up, tear_down),
         cmocka_unit_test_setup_teardown(flapping_causes_one_entry_and_four_commands, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_flapping_symptom_that_returns_for_another_machine_joins_its_incident, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(only_an_alarm_gets_a_new_entry_if_it_moves_to_another_machine_without_a_pause,
+                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(fifty_thousand_failed_agents_cause_two_commands, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_full_class_drops_only_its_own_ended_entries, set_up, tear_down),
         cmocka_unit_test_setup_teardown(overlapping_in_time_is_not_a_common_cause, set_up, tear_down),

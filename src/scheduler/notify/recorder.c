@@ -461,6 +461,7 @@ static void problem_observe(struct recorder *r, const struct problem *p, uint64_
     const struct agent_outage outage = agent ? outage_of(r, agent) : (struct agent_outage){0};
     if (p->delay_ms != PROBLEM_NEVER) o.delay_ms = p->delay_ms - BEFORE_ALERT_MS + outage.grace_ms;
     o.facts.machine = agent ? agent->hostname : master_machine(r, p->master);
+    o.from_outage = outage.cause != NULL;
     o.facts.master = p->master;
     o.facts.text = p->text;
     if (o.facts.kind == INCIDENT_ALARM) {

@@ -165,8 +165,21 @@ static void cause_vote(struct tracked *item, const struct observation *o, uint64
     if (wins || (!item->recorded && (same || o->weight == 0))) cause_set(item, &o->facts);
 }
 
+/* A service that is still affected keeps its entry, so that the entry has the duration of the whole outage. */
+static bool has_moved(const struct tracked *item, const struct observation *o) {
+    char machine[INCIDENT_NAME_MAX + 1];
+    if (!o->from_outage || !item->recorded || item->observed || item->adopted || item->inferred) return false;
+    if (!*item->machine || (item->kind != INCIDENT_ALARM && !item->cleared_ms)) return false;
+    (void)incident_string_fit(o->facts.machine, INCIDENT_NAME_MAX, machine);
+    return strcmp(machine, item->machine) != 0;
+}
+
 bool tracker_observe(struct tracker *t, const struct observation *o, uint64_t now_ms) {
     struct tracked *item = item_find(t, key_of(&o->facts));
+    if (item && has_moved(item, o)) {
+        item->end_ms = 0; /* It ends with this round, and the next round begins another. */
+        return true;
+    }
     if (!item) {
         if (o->delay_ms == TRACKER_NEVER) return true;
         item = item_add(t, &o->facts, now_ms);

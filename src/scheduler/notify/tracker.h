@@ -3,7 +3,8 @@
  *
  * A problem is recorded after it has lasted for its delay, with the time at which it began. If it returns soon after
  * its end, the same entry becomes active again, and then ends only after a longer pause. So flapping causes one entry
- * and few commands. A loss of quorum is an event of its own, so only a brief pause continues an entry across one.
+ * and few commands. A loss of quorum is an event of its own, so only a brief pause continues an entry across one. The
+ * failure of another machine also ends an entry, because an entry belongs to one incident.
  * Each source may have a limited number of active problems. */
 #ifndef CONCLAVE_SCHEDULER_NOTIFY_TRACKER_H
 #define CONCLAVE_SCHEDULER_NOTIFY_TRACKER_H
@@ -28,6 +29,7 @@ struct observation {
     uint64_t delay_ms; /* TRACKER_NEVER: it only prolongs a known problem */
     unsigned weight;   /* how reliable its cause is; the cause with the most weight over time wins */
     uint32_t machines; /* of INCIDENT_MACHINES */
+    bool from_outage;  /* the problem of an alarm or a service is blamed on a machine that has failed */
 };
 
 struct tracker { /* private; starts as all zero */
