@@ -375,6 +375,18 @@ static void a_drained_copy_leaves_with_its_volume(void **unused) {
     assert_has(reason_if("current", true), "which needs drbd-utils");
 }
 
+static void absent_agents_whose_capabilities_are_unknown_are_not_called_too_old(void **unused) {
+    (void)unused;
+    all_have(0);
+    put(REPLICATED);
+    assert_has(why(), "too old");
+    soft.current = true; /* and no agent is connected */
+    assert_has(why(), "cannot start tasks now\n!too old");
+    all_have(CAPABILITY_KEEPS_VOLUMES);
+    assert_has(why(), "too old");
+    soft.current = false;
+}
+
 static void machines_without_drbd_are_told_what_to_install(void **unused) {
     (void)unused;
     all_have(RECENT | CAPABILITY_SHARES_KERNEL);
@@ -510,6 +522,7 @@ int main(void) {
         TEST(a_failover_tells_each_companion),
         TEST(what_prevents_a_failover_is_named),
         TEST(a_drained_copy_leaves_with_its_volume),
+        TEST(absent_agents_whose_capabilities_are_unknown_are_not_called_too_old),
         TEST(machines_without_drbd_are_told_what_to_install),
         TEST(an_older_volume_that_blocks_a_secondary_is_named_with_its_removal),
         TEST(a_full_volume_and_one_that_cannot_grow_raise_alarms),

@@ -123,13 +123,20 @@ static bool lacks_disk_space(const struct view *view, const struct version *vers
            space_lacking(view->state, agent, soft->disk_bytes, version_space_needed(view->state, version, agent));
 }
 
+/* A restore resets the capabilities of every agent, so they say nothing about one that has not connected since. */
+static struct placement absence_refined(const struct view *view, struct placement why, const struct agent *agent) {
+    bool is_absent = view->soft->current && !soft_agent(view->soft, agent->number)->here;
+    if (why.misfit != MISFIT_TOO_OLD || !is_absent || agent->capabilities) return why;
+    return (struct placement){MISFIT_NOT_READY, NULL};
+}
+
 struct placement misfit_of(const struct view *view, const struct version *version, const struct agent *agent) {
     bool ready = !view->soft->current || soft_agent(view->soft, agent->number)->offerable;
     struct placement why = placement_judge(view->state, version, agent, ready, NULL);
     if (why.misfit == MISFIT_NONE && lacks_disk_space(view, version, agent)) why.misfit = MISFIT_DISK;
     if (why.misfit == MISFIT_NONE) why.misfit = misfit_promised(view, version, agent);
     if (why.misfit == MISFIT_VOLUME) why = obstacle_refined(why, volumes_obstacle(view->state, version, agent));
-    return misfit_refined(why, agent);
+    return misfit_refined(absence_refined(view, why, agent), agent);
 }
 
 struct placement misfit_of_batch(const struct view *view, const struct batch *batch, const struct agent *agent) {
@@ -140,7 +147,7 @@ struct placement misfit_of_batch(const struct view *view, const struct batch *ba
         why.misfit = MISFIT_HELD;
     if (why.misfit == MISFIT_NONE && soft->slots_reserved_for)
         why.misfit = kept_judge(soft, agent, batch_role(view->state, batch), &batch->policy.need);
-    return misfit_refined(why, agent);
+    return misfit_refined(absence_refined(view, why, agent), agent);
 }
 
 static struct placement judge(const struct view *view, const struct misfits *m, struct groups *groups,
