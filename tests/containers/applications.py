@@ -100,7 +100,7 @@ def redis(address: tuple, *words):
         if first[:1] not in (b":", b"*"):
             raise ConnectionError(first)
         count = int(first[1:])
-        return count if first[:1] == b":" else [int(line) for line in itertools.islice(answer, 1, 2 * count, 2)]
+        return count if first[:1] == b":" else [int(line) for line in list(itertools.islice(answer, 2 * count))[1::2]]
 
 
 def sql(address: tuple, query: str) -> list:
