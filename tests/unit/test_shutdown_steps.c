@@ -5,6 +5,7 @@
 #include "planner_rig.h"
 
 #define SERVER(more) "{'command':'v1','port_names':['http']" more "}"
+#define GLOBAL       SERVER(",'stack':'s','stack_service':'web','global':true")
 
 static const struct make_amount machine = {.cpus = 4, .mem = 4000, .port_begin = 31000, .port_end = 31099};
 static struct rig rig;
@@ -15,16 +16,20 @@ static int set_up(void **unused) {
     return 0;
 }
 
-static int set_up_at_level_1(void **unused) {
+static void reopen_at_level(uint32_t level) {
     Conclave__Log__Config seed = CONCLAVE__LOG__CONFIG__INIT;
-    (void)set_up(unused);
     rig_close(&rig);
     seed.has_level = true;
-    seed.level = 1;
+    seed.level = level;
     make_time(1000, 1000);
     rig_open_with(&rig, make_leader_seeded(1, WORLD_CLUSTER, &seed), 0, machine);
     for (uint8_t i = 1; i <= 2; i++)
         assert_int_equal(world_apply(&rig.w, make_agent(i, machine)), OUTCOME_OK);
+}
+
+static int set_up_at_level_1(void **unused) {
+    (void)set_up(unused);
+    reopen_at_level(1);
     return 0;
 }
 
@@ -159,6 +164,31 @@ static void at_level_1_a_copy_is_replaced_after_its_end_and_its_delay(void **unu
     assert_int_equal(serving(), 1);
 }
 
+/* The copy of a global service fails twice, and then works until its machine is drained. */
+static uint32_t failures_after_a_drain(void) {
+    assert_int_equal(rig_put(&rig, "web", 1, GLOBAL), OUTCOME_OK);
+    for (unsigned i = 0; i < 2; i++) {
+        rig_run(&rig, 5000);
+        rig_report(&rig, state_task(rig.w.state, first_slot()->task), TASK_FAILED);
+    }
+    rig_run(&rig, 5000);
+    assert_true(first_slot()->failures == 2 && first_slot()->ready_ms);
+    const uint64_t slot = first_slot()->number;
+    const struct task *copy = state_task(rig.w.state, first_slot()->task);
+    rig.deaf = copy->number;
+    assert_int_equal(RIG_DO(&rig, agent_drain, .agent_id = state_agent(rig.w.state, copy->agent)->id), OUTCOME_OK);
+    rig_run(&rig, 20000);
+    assert_true(copy->kill_wanted);
+    return state_slot(rig.w.state, slot)->failures;
+}
+
+static void a_drain_of_a_working_copy_ends_its_row_of_failures_from_level_6(void **unused) {
+    (void)unused;
+    assert_int_equal(failures_after_a_drain(), 0);
+    reopen_at_level(5);
+    assert_int_equal(failures_after_a_drain(), 2);
+}
+
 static void the_mark_of_a_shutdown_ends_with_the_next_registration(void **unused) {
     (void)unused;
     const struct agent *agent = state_agent(rig.w.state, state_agent_next(rig.w.state, 0)->number);
@@ -186,6 +216,7 @@ int main(void) {
         TEST(a_copy_that_never_restarts_is_lost),
         cmocka_unit_test_setup_teardown(at_level_1_a_copy_is_replaced_after_its_end_and_its_delay, set_up_at_level_1,
                                         tear_down),
+        TEST(a_drain_of_a_working_copy_ends_its_row_of_failures_from_level_6),
         TEST(the_mark_of_a_shutdown_ends_with_the_next_registration),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

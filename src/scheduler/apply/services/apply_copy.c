@@ -17,8 +17,6 @@
 #define STATUS_ARENA  (1u << 20)
 #define CALM_CHECK_MS 5000 /* the longest that calm_begin allows for one check */
 
-#define ORDERLY_STOP_LEVEL 6
-
 /* ---- phases ---- */
 
 struct service *service_revise(struct apply *a, uint64_t number) {
@@ -224,8 +222,7 @@ static bool failures_are_over(const struct state *state, const struct slot *slot
     if (!slot->ready_ms || state_service(state, slot->service)->job) return false; /* a job must use up its attempts */
     uint64_t window_ms = state_version(state, slot->version)->policy.restart.window_ms;
     if (state->cluster_ms >= time_add(slot->ready_ms, window_ms)) return true;
-    return state_config(state)->level >= ORDERLY_STOP_LEVEL && task->number == slot->task &&
-           (task->kill_wanted || copy_halts(state, task));
+    return task->number == slot->task && slot_stop_ends_failures(state, slot);
 }
 
 static void copy_follow(struct apply *a, struct task *task) {

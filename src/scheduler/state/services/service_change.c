@@ -6,11 +6,14 @@
 #include "base/check.h"
 #include "scheduler/state/services/app_labels.h"
 #include "scheduler/state/services/stack_change.h"
+#include "scheduler/state/shutdown.h"
 #include "scheduler/state/silence.h"
 #include "scheduler/state/volumes/volume_change.h"
 #include "scheduler/state/volumes/host_paths.h"
 #include "services/spec/spec_files.h"
 #include "services/spec/stored_spec.h"
+
+#define ORDERLY_STOP_LEVEL 6
 
 /* ---- counters ---- */
 
@@ -195,7 +198,14 @@ static void health_follow(const struct state *state, struct slot *slot) {
     if (slot->ready_ms || slot->result != SLOT_OPEN) slot->recovering = false;
 }
 
+bool slot_stop_ends_failures(const struct state *state, const struct slot *slot) {
+    if (!slot->failures || !slot->ready_ms || state_config(state)->level < ORDERLY_STOP_LEVEL) return false;
+    const struct task *task = state_task(state, slot->task);
+    return task && !state_service(state, slot->service)->job && (task->kill_wanted || copy_halts(state, task));
+}
+
 void slot_changed(struct state *state, struct slot *slot) {
+    if (slot_stop_ends_failures(state, slot)) slot->failures = 0;
     if (!slot->task) slot->checked = false;
     if (!slot->old_task) slot->old_checked = false;
     if (!slot_copy_ready(state, slot, false))

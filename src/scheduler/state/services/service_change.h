@@ -36,6 +36,8 @@ struct service *service_change(struct state *state, uint64_t number);
 struct version *version_change(struct state *state, uint64_t number);
 struct slot *slot_change(struct state *state, uint64_t number);
 void slot_changed(struct state *state, struct slot *slot);
+/* Whether the slot's copy has worked until now and is being stopped on purpose, which ends a row of failures. */
+bool slot_stop_ends_failures(const struct state *state, const struct slot *slot);
 
 /* Counts a slot in (1) or out (-1). */
 void slot_counts_add(struct slot_counts *counts, const struct slot *slot, int by);
