@@ -209,6 +209,9 @@ static void backup_fields_set(struct state *state) {
     target->recovery_evicts = target->adopts_pins = target->pulled_images = true;
     target->pins_upload = 1;
     text_set(&r->slowness, "a sparse file");
+    struct earlier_backups *earlier = record_put(state, RECORD_EARLIER_BACKUPS, ++state->earlier_backups_last);
+    earlier->append_only = earlier->pinned = true;
+    text_set(&earlier->error, "Access denied");
 }
 
 static void stocks_meet(unsigned met[][FIELDS_MAX], struct draw *draw) {
