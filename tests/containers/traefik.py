@@ -101,6 +101,7 @@ def hosts():
     )
     with made:
         authorization = basic("traefik", cluster.user("traefik", "view"))
+        (WHERE / "traefik.yaml").touch(mode=0o600)
         (WHERE / "traefik.yaml").write_text(SETTINGS.format(master=master, authorization=authorization))
         made.up("edge", EDGE.format(program=WHERE / "traefik", ca=cluster.ca))
         for name in "red", "blue":
