@@ -101,9 +101,9 @@ def hosts():
     )
     with made:
         authorization = basic("traefik", cluster.user("traefik", "view"))
-        (WHERE / "traefik.yaml").touch(mode=0o600)
         (WHERE / "traefik.yaml").write_text(SETTINGS.format(master=master, authorization=authorization))
         made.up("edge", EDGE.format(program=WHERE / "traefik", ca=cluster.ca))
+        (WHERE / "traefik.yaml").unlink()  # It has the credentials.
         for name in "red", "blue":
             site_up(made, name, name)
         yield made
